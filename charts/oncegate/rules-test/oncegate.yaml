@@ -579,7 +579,10 @@ tests:
       - { series: 'oncegate_store_conflicts_total{job="gw"}', values: "0x50 1x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 3m, exp_samples: [] }
-      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="OncegateGatewaySkipped"}', value: 1 }] }
+      # It can mean a second charge, so it pages before any conflict shows.
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="OncegateGatewaySkipped", severity="page"}', value: 1 }]
       - expr: *firing
         eval_time: 12m
         exp_samples:

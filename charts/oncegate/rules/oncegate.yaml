@@ -1,6 +1,6 @@
 # Alert rules for any Prometheus. tests/ops/run.sh tests them.
 #
-# severity: page    Wake somebody up. Payments are refused, or may have run without a response.
+# severity: page    Wake somebody up. Payments are refused, or may have run twice or without a response.
 # severity: ticket  Look at it during the working day.
 #
 # Scrape all gateways that share a ledger as one `job`, and give each shared ledger its own `job`.
@@ -1197,7 +1197,7 @@ groups:
 
       - alert: OncegateGatewaySkipped
         expr: sum by (namespace, job) (increase(oncegate_store_gateways_skipped_total[1h])) > 0
-        labels: { severity: ticket }
+        labels: { severity: page }
         annotations:
           summary: '{{ $labels.job }} has continued after a failover without one of its gateways'
           description: >-
