@@ -3,8 +3,8 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{
-    Caller, ClaimValues, Clock, IdempotencyKey, KeyId, KeyRules, NotResent, References, StoredKey,
-    Timestamp,
+    Caller, ClaimValues, Clock, IdempotencyKey, KeyId, KeyRules, NotResent, ReferenceSource,
+    References, StoredKey, Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
@@ -21,7 +21,7 @@ use super::modes;
 use crate::{
     admin::{self, KeyName, NameError, Reloaded, RouteSummary},
     config::{Model, RouteModel, Setup},
-    gateway::probe::Prober,
+    gateway::{probe::Prober, refuses_retry},
 };
 
 /// The result of a configuration that was applied, or the reasons why it was refused.
@@ -130,8 +130,10 @@ impl admin::Directory for Directory {
     fn lacks_order_reference(&self, entry: &Entry, references: &[(String, String)]) -> bool {
         let has = |name: &str| references.iter().any(|(own, _)| own == name);
         let by_route = |route: &Protection| {
-            let names = route.references.iter().flat_map(|it| &it.0).map(|(name, _)| &**name);
-            let mut names = names.filter(|name| !admin::is_amount(name)).peekable();
+            let rules = route.references.iter().flat_map(|it| &it.0);
+            let rules = rules.filter(|(_, source)| *source != ReferenceSource::Scope);
+            let names = rules.map(|(name, _)| &**name);
+            let mut names = names.filter(|name| !admin::is_listed_apart(name)).peekable();
             let has_names = names.peek().is_some();
             // Without one that is named `order`, each of them could be the order.
             let lacks_one = names.any(|name| !has(name));
@@ -141,8 +143,9 @@ impl admin::Directory for Directory {
                 KeyKind::Client | KeyKind::Content => has_names.then_some(lacks_one),
             }
         };
-        let has_no_other =
-            || references.iter().all(|(name, _)| name == FORWARDED_KEY || admin::is_amount(name));
+        let has_no_other = || {
+            references.iter().all(|(name, _)| name == FORWARDED_KEY || admin::is_listed_apart(name))
+        };
         !has("order") && self.of_route(entry, by_route).unwrap_or_else(has_no_other)
     }
 
@@ -154,6 +157,12 @@ impl admin::Directory for Directory {
         let config = self.config.borrow();
         let watched = config.routes.iter().filter(|route| route.watched.is_some());
         watched.map(|route| route.name.clone()).collect()
+    }
+
+    fn would_refuse_retry(&self, route: &str, first: &str) -> bool {
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|known| known.name == route);
+        route.and_then(|route| route.watched.as_ref()).is_some_and(|it| refuses_retry(it, first))
     }
 
     fn keyless_routes(&self) -> Vec<String> {

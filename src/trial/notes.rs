@@ -118,8 +118,10 @@ fn references(sent: &Routed<'_>) -> Option<String> {
         body: request.body(),
     };
     let values = wanted.read(carrier, &sent.claims);
+    // The caller is no value that the request could have in a wrong place.
+    let in_request = wanted.0.iter().filter(|(_, source)| *source != ReferenceSource::Scope);
     let (found, missing): (Vec<_>, Vec<_>) =
-        wanted.0.iter().partition(|(name, _)| values.get(name).is_some());
+        in_request.partition(|(name, _)| values.get(name).is_some());
     let named = |references: &[&(Box<str>, ReferenceSource)], conjunction| {
         let names = references.iter().map(|(name, source)| format!("`{name}` in `{source}`"));
         joined(&names.collect::<Vec<_>>(), conjunction)
@@ -140,7 +142,7 @@ fn references(sent: &Routed<'_>) -> Option<String> {
             named(&missing, "or")
         )
     });
-    Some(found.into_iter().chain(missing).collect::<Vec<_>>().join(" "))
+    found.into_iter().chain(missing).reduce(|found, missing| format!("{found} {missing}"))
 }
 
 fn removed_scheme(config: &Model, sent: &Routed<'_>) -> Option<String> {

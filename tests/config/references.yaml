@@ -66,3 +66,14 @@ routes:
         created: /created
         answers: [{ when: { /status: ok }, status: 201 }]
         release_after: 7d
+  - name: r7
+    match: { path_prefix: /r7, host: api.test }
+    upstream: api
+    idempotency:
+      scope: [X-Api-Key]
+      references: { caller: scope }
+      probe:
+        request: GET /find?by={ref.caller}
+        caller: /account
+        created: /created
+        answers: [{ when: { /status: ok }, status: 201 }]

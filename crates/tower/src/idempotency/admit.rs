@@ -57,6 +57,8 @@ pub(super) async fn admit(
     if kind == KeyKind::Content {
         route.graphql.look_at(&headers, &body, &settings.route, request_id.as_str());
     }
+    let caller_name =
+        route.caller_names.as_ref().and_then(|names| payer.name(names, &parts.extensions));
     // An alias that can't follow its key would stay blocked after a release, and outlive an erasure.
     if payer.plain.is_some() && !shared.arbiter.can_settle_aliases() {
         payer.plain = None;
@@ -75,7 +77,7 @@ pub(super) async fn admit(
     if let (KeyKind::Content, Some(access)) = (kind, parts.extensions.get::<KeyedAccess>()) {
         access.set_key(call.key, name());
     }
-    call.annex = annex(call, kind, is_in_sources, is_read, &payer.claims, route).await;
+    call.annex = annex(call, kind, is_in_sources, is_read, &payer.claims, caller_name, route).await;
     let alias = plain.map(|plain| {
         let mut alias = KeyedCall { annex: None, ..under(plain.current, call) };
         alias.previous = plain.previous.map(|id| previous(*id, &alias, parts, settings));

@@ -25,6 +25,7 @@ pub(super) async fn annex(
     is_in_sources: bool,
     is_read: bool,
     claims: &ClaimValues,
+    caller_name: Option<String>,
     KeyedRoute { shared, settings, recovery, .. }: &KeyedRoute,
 ) -> Option<Arc<Annex>> {
     let replaced = (KeyHeader::of(settings) == KeyHeader::Replaced).then(ReplacedKey::random);
@@ -35,7 +36,7 @@ pub(super) async fn annex(
     let path = || settings.order.path_values(&call.subject.path);
     let is_valid_json = || is_read && call.fingerprint.recipe.reads_only_json();
     let resend = recovery.resend_mark(shared.arbiter.clock(), form);
-    let references = match &settings.references {
+    let mut references = match &settings.references {
         None => None,
         Some(rules) if call.subject.body.len() <= MAX_JSON_AT_ONCE => {
             Some(read(rules, &path(), &call.subject, claims, is_valid_json()))
@@ -49,6 +50,11 @@ pub(super) async fn annex(
             Box::pin(shared.hashing.run(call.permit.scope(), reading)).await
         }
     };
+    if let (Some(name), Some(rules), Some(references)) =
+        (caller_name, &settings.references, &mut references)
+    {
+        rules.add_caller(references, &name);
+    }
     // On a route of orders, the intent must record that this key names no order.
     let is_client_key = kind == KeyKind::Client && KeyKind::of_route(settings) == KeyKind::Order;
     let probe = Some(&recovery.probe).filter(|_| kind != KeyKind::Content);

@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use oncegate_core::{domain::NextHop, telemetry::RouteMetrics};
+use oncegate_core::{
+    domain::{CallerNames, NextHop},
+    telemetry::RouteMetrics,
+};
 
 use super::{
     Attempts, ByteCounter, Protection, Recovery, Shared, graphql::GraphqlNotice, held_back,
@@ -17,6 +20,8 @@ use crate::{arbiter::TIME_TO_DECIDE, watch::LogLimit};
 pub(super) struct KeyedRoute {
     pub(super) shared: Shared,
     pub(super) settings: Protection,
+    /// Set if a reference has the source `scope`.
+    pub(super) caller_names: Option<CallerNames>,
     pub(super) recovery: Recovery,
     pub(super) metrics: RouteMetrics,
     /// Set by a gateway, which knows the other routes.

@@ -2,12 +2,13 @@
 
 use http::{Extensions, HeaderMap, request::Parts};
 use oncegate_core::domain::{
-    Caller, CallerRule, ClaimValues, Code, Connection, Scope, ScopeMissing, Unidentified,
+    Caller, CallerNames, CallerRule, CertificateNames, ClaimValues, Code, Connection, Scope,
+    ScopeMissing, Secret, Unidentified,
 };
 
 use super::lack::{Lack, Reason};
 use crate::{
-    idempotency::Protection,
+    idempotency::{Protection, section::credentials::is_credential_claim},
     message::problem::{KnownOutcome, Problem},
 };
 
@@ -39,9 +40,7 @@ impl Payer {
         claims: ClaimValues,
         settings: &Protection,
     ) -> Result<Self, Lack> {
-        let connection = extensions.get::<Connection>();
-        let certificate = connection.and_then(|connection| connection.certificate.as_deref());
-        let caller = Caller { headers, certificate: certificate.map(|shown| &shown.names) };
+        let caller = Caller { headers, certificate: certificate(extensions) };
         let rule = &settings.scope;
         let scope = rule.identify(caller, &claims).map_err(|why| unidentified(&why, rule))?;
         let previous = settings.previous.as_ref();
@@ -70,6 +69,29 @@ impl Payer {
     pub fn plain_scope(&self) -> Scope {
         self.plain.as_ref().map_or(self.scope, |plain| plain.scope)
     }
+
+    /// The value of a reference with the source `scope`. `extensions` are those of the request.
+    pub(in crate::idempotency) fn name(
+        &self,
+        names: &CallerNames,
+        extensions: &Extensions,
+    ) -> Option<String> {
+        names.name(&self.plain_scope(), certificate(extensions), &self.claims)
+    }
+}
+
+// === impl Protection ===
+
+impl Protection {
+    /// `secret` is the gateway's `key_secret`.
+    pub fn caller_names(&self, secret: Option<&Secret>) -> CallerNames {
+        let proof = self.verifier.as_ref().map(|verifier| verifier.proof());
+        CallerNames::new(&self.scope, secret, |claim| is_credential_claim(claim, proof))
+    }
+}
+
+fn certificate(extensions: &Extensions) -> Option<&CertificateNames> {
+    Some(&extensions.get::<Connection>()?.certificate.as_deref()?.names)
 }
 
 /// Keeps one line of each header of a scope whose lines are all equal. `None` if that changes nothing.

@@ -1,7 +1,7 @@
 //! The section `idempotency` of a route: its fields, how they are read, and the warnings about them.
 
 pub(crate) mod conflicts;
-mod credentials;
+pub(super) mod credentials;
 mod fingerprint;
 pub mod headers;
 mod key;

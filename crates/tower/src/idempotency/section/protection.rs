@@ -186,7 +186,7 @@ section! {
         pub references: Option<Arc<ReferenceRules>> = Field::optional(
             "references",
             Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
-            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`, and has up to 128 bytes. With `key_secret`, they are encrypted.",
+            "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME`, `header:NAME` or `scope`, and has up to 128 bytes. With `key_secret`, they are encrypted. Write `caller: scope` to store who sent the request: claims and names of certificates as text, and headers and cookies as a digest, which needs `key_secret`.",
         ).extra() => first.references.clone(),
         /// Set if the handler fails without the whole body, which then waits for `100 Continue`.
         pub expect_continue: Option<Guarantee> = Field::optional(

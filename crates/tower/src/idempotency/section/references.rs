@@ -18,8 +18,8 @@ pub(super) const REFERENCE_NAME: Text = Text {
 };
 
 pub(super) const REFERENCE_SOURCE: Shape = Shape::Text(Text {
-    pattern: r"(/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128}|(claim|header):[!-~]{1,256}",
-    form: "a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` or `header:NAME`",
+    pattern: r"(/([^~]|~[01])*)+|(path|query|form):[^\s%&+;=#]{1,128}|(claim|header):[!-~]{1,256}|scope",
+    form: "a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME`, `header:NAME` or `scope`",
 });
 
 /// Returns `Some(None)` if the route has none. Their sources are only read if the route's callers are
@@ -50,8 +50,8 @@ pub(super) fn read(facts: &Facts<'_>, knows_callers: bool) -> Option<Option<Arc<
 
 fn read_source(value: &Value<'_>, facts: &Facts<'_>) -> Option<ReferenceSource> {
     let Some(source) = ReferenceSource::parse(value.text()?) else {
-        let right = "write a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME` \
-                     or `header:NAME`";
+        let right = "write a JSON pointer like `/order_id`, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME`, \
+                     `header:NAME` or `scope`";
         return value.is_not("is not a source", right);
     };
     if matches!(&source, ReferenceSource::Header(name) if end_to_end(name.as_str()).is_none()) {

@@ -236,6 +236,9 @@ conflicts! {
         Stop Has("probe.request"), [MISSING_REFERENCE] =>
             "searches by a reference that the route doesn't have",
             "add it to the route's `references`, like `references: {{ order: /order_id }}`";
+        Stop Has("probe.request"), [SCOPE_REFERENCE] =>
+            "searches by a reference with the source `scope`, which the API doesn't know",
+            "search by the order, like `{{ref.order}}`";
     }
     PROBE_HOST {
         Next Has("probe.host"), [HOST_OF_ENDPOINT] =>

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 use oncegate_core::{
-    domain::{Receipt, StatusRange},
+    domain::{Receipt, ReferenceSource, StatusRange},
     settings::{Measure, Value, Words},
 };
 
@@ -95,6 +95,12 @@ pub(crate) const PROBE_BY_KEY: Term =
 pub(crate) const MISSING_REFERENCE: Term = Fact(|facts| {
     searched_reference(facts.rules)
         .is_some_and(|name| facts.get("references").and_then(|all| all.get(&name)).is_none())
+});
+
+/// A `{ref.NAME}` whose source is `scope`.
+pub(crate) const SCOPE_REFERENCE: Term = Fact(|facts| {
+    let source = |name| ReferenceSource::parse(facts.get("references")?.get(name)?.text()?);
+    searched_reference(facts.rules).as_deref().and_then(source) == Some(ReferenceSource::Scope)
 });
 
 /// `host_header: endpoint` in the upstream.
