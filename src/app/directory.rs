@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::modes;
 use crate::{
-    admin::{self, KeyName, NameError, Reloaded, RouteSummary},
+    admin::{self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded, RouteSummary},
     config::{Model, RouteModel, Setup},
     gateway::{probe::Prober, refuses_retry},
 };
@@ -29,9 +29,6 @@ pub(super) type Verdict = Result<Reloaded, Vec<String>>;
 
 /// Asks the gateway for a reload.
 type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;
-
-/// The reference that the gateway adds if it replaces the client's key.
-const FORWARDED_KEY: &str = "forwarded_key";
 
 /// Always uses the latest configuration.
 #[derive(Clone, Debug)]
@@ -52,6 +49,12 @@ pub(crate) fn id_of_key(config: &Model, name: &KeyName) -> Result<KeyId, NameErr
     let caller = Caller { headers: &name.scope, certificate: Some(&name.certificate) };
     let scope = rules.scope.identify(caller, &ClaimValues::of_operator(&name.scope))?;
     Ok(rules.current_ids(config.key_secret.as_ref()).id(&scope, &key))
+}
+
+/// Whether the reference with this name can say what is paid. `route` is `None` if it no longer exists.
+fn may_be_order(name: &str, route: Option<&Protection>) -> bool {
+    let source = route.and_then(|route| route.references.as_ref()?.source(name));
+    !admin::is_listed_apart(name) && source != Some(&ReferenceSource::Scope)
 }
 
 // === impl Directory ===
@@ -129,24 +132,26 @@ impl admin::Directory for Directory {
 
     fn lacks_order_reference(&self, entry: &Entry, references: &[(String, String)]) -> bool {
         let has = |name: &str| references.iter().any(|(own, _)| own == name);
+        let has_no_other = |route: Option<&Protection>| {
+            references.iter().all(|(name, _)| name == FORWARDED_KEY || !may_be_order(name, route))
+        };
         let by_route = |route: &Protection| {
-            let rules = route.references.iter().flat_map(|it| &it.0);
-            let rules = rules.filter(|(_, source)| *source != ReferenceSource::Scope);
-            let names = rules.map(|(name, _)| &**name);
-            let mut names = names.filter(|name| !admin::is_listed_apart(name)).peekable();
+            let names = route.references.iter().flat_map(|it| &it.0).map(|(name, _)| &**name);
+            let mut names = names.filter(|name| may_be_order(name, Some(route))).peekable();
             let has_names = names.peek().is_some();
             // Without one that is named `order`, each of them could be the order.
             let lacks_one = names.any(|name| !has(name));
-            match KeyKind::of_entry(entry, route) {
-                KeyKind::Order => Some(false),
-                KeyKind::Event => Some(lacks_one),
-                KeyKind::Client | KeyKind::Content => has_names.then_some(lacks_one),
-            }
+            Some(match KeyKind::of_entry(entry, route) {
+                KeyKind::Order => false,
+                KeyKind::Client | KeyKind::Content if !has_names => has_no_other(Some(route)),
+                KeyKind::Event | KeyKind::Client | KeyKind::Content => lacks_one,
+            })
         };
-        let has_no_other = || {
-            references.iter().all(|(name, _)| name == FORWARDED_KEY || admin::is_listed_apart(name))
-        };
-        !has("order") && self.of_route(entry, by_route).unwrap_or_else(has_no_other)
+        !has(ORDER) && self.of_route(entry, by_route).unwrap_or_else(|| has_no_other(None))
+    }
+
+    fn expects_order(&self, entry: &Entry) -> bool {
+        self.of_route(entry, |route| route.references.as_ref()?.source(ORDER).map(drop)).is_some()
     }
 
     fn has_joined_key(&self, entry: &Entry) -> bool {

@@ -135,3 +135,51 @@ test("only a success after a 403 brings the advice to release a 403", async () =
   await advice.waitFor();
   assert.deepEqual(await findings(page), []);
 });
+
+test("retries after an outage keep the page from being green, and a client's own decline doesn't", async () => {
+  const { upstream, gateway, payTwice } = await start();
+  await payTwice("declined", { "X-Test": "402" });
+  const page = await open(gateway, { viewport: { width: 320, height: 740 } });
+  await page.locator(".verdict[data-mood=good]").getByText("That is no promise").waitFor();
+
+  for (const fault of ["502", "cut", "403"]) await payTwice(`order-${fault}`, { "X-Test": fault });
+  assert.equal(upstream.count(), 8);
+  await page.reload();
+
+  await page.getByRole("heading", { name: "would have refused up to 3 requests today, and up to 3 in 7 days" }).waitFor();
+  await page.getByRole("heading", { name: "No payment with a lost response" }).waitFor();
+  assert.deepEqual(await moods(page), ["warn", "unseen"]);
+  const text = await page.locator(".verdict").first().innerText();
+  assert.match(text, /On route charges, up to 3 retried after an error or a lost response\./);
+  assert.match(text, /Its first try may have charged.*503 with Retry-After, but never after a timeout/);
+  await page.locator("#counts").getByText("First check the clients").waitFor();
+  const rows = await page.locator("#held-back tbody tr").allInnerTexts();
+  assert.deepEqual(rows.sort(), [
+    "402, then 201\tmaybe\t1",
+    "403, then 201\tyes\t1",
+    "502, then 201\tyes\t1",
+    "no response, then 201\tyes\t1",
+  ]);
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
+  assert.deepEqual(await findings(page), []);
+});
+
+for (const [fault, words] of Object.entries({ 502: "the API returned 502", cut: "no whole response came in time" })) {
+  test(`a watched key says that ${words}, and that a retry runs again`, async () => {
+    const { upstream, gateway, payTwice } = await start();
+    await payTwice("order-1", { "X-Test": fault });
+    assert.equal(upstream.count("order-1"), 2);
+    const page = await open(gateway);
+    await page.getByRole("button", { name: "List all stored keys" }).click();
+    await page.locator("#rows").getByText(`in shadow mode, ${words}`).waitFor();
+
+    await page.locator("#rows").getByRole("button").click();
+
+    await page.locator("#key .details").waitFor();
+    const text = await page.locator("#key").innerText();
+    assert.match(text, new RegExp(`ran in shadow mode, and ${words}\\. No response is stored, so a retry runs again`));
+    assert.match(await page.locator("#key .story").innerText(), /Shadow mode passed it on/);
+    assert.doesNotMatch(text, /status 204|Stored response|too large|Each retry gets/);
+    assert.deepEqual(await findings(page), []);
+  });
+}

@@ -272,7 +272,7 @@ async fn shadow_mode_shows_what_the_api_responded_and_proposes_no_release() {
     gateway.ask(&answered("1", "201").body("other")).await;
 
     let rows = json!([
-        { "cause": "400", "then": "302 /thanks/…", "count": 1, "blocked": true },
+        { "cause": "400", "then": "302 /thanks/…", "count": 1, "blocked": true, "refused": true },
         { "cause": "key-reused after 400", "then": "201", "count": 1, "blocked": true },
     ]);
     let has_rows = async || report(&gateway).await["would_hold_back"]["carts"] == rows;
@@ -281,11 +281,12 @@ async fn shadow_mode_shows_what_the_api_responded_and_proposes_no_release() {
     assert_eq!(report(&gateway).await["blocked"], json!({}));
     let text = printed(&gateway).await;
     assert!(text.contains("400, then 302 /thanks/…\n"), "{text}");
+    assert!(text.contains("up to 1 retried after an error"), "{text}");
     assert!(text.contains("Only the shop's code can tell") && !text.contains("release"), "{text}");
 }
 
 #[tokio::test]
-async fn shadow_mode_does_not_guess_whether_a_lost_response_would_block() {
+async fn shadow_mode_has_a_row_for_a_retry_after_a_lost_response() {
     let upstream = Upstream::always(vec![Step::Close]);
     let config = carts(&upstream, &format!("mode: watch, {ORDER}")).rules("mode: watch");
     let (gateway, _home) = Gateway::start(&config).await;
@@ -293,7 +294,8 @@ async fn shadow_mode_does_not_guess_whether_a_lost_response_would_block() {
         gateway.ask(&pay("1", "k")).await;
     }
 
-    let row = json!({ "cause": "no response", "then": "no response", "count": 1, "blocked": null });
+    let row = json!({ "cause": "no response", "then": "no response", "count": 1, "blocked": null,
+                      "refused": true });
     let has_row = async || report(&gateway).await["would_hold_back"]["carts"][0] == row;
     eventually("the row", has_row).await;
     assert_eq!(upstream.count(), 2);

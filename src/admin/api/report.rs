@@ -7,8 +7,11 @@ use oncegate_tower::watch::Row;
 use serde_json::json;
 
 use super::{
-    super::problem::Problem, Answered, Api, answer, attempts::Attempts, held_back::Tables,
-    sums::add_sums,
+    super::problem::Problem,
+    Answered, Api, answer,
+    attempts::Attempts,
+    held_back::Tables,
+    sums::{add_refused_retries, add_sums},
 };
 
 const DEFAULT_DAYS: u32 = 7;
@@ -65,5 +68,6 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     attempts.add_to(&mut report, since, now);
     tables.add_to(&mut report, &api).await;
     add_sums(&mut report);
+    add_refused_retries(&mut report, &*api.directory);
     Ok(answer(report.to_string()))
 }

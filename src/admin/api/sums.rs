@@ -3,6 +3,8 @@
 use oncegate_tower::watch::Row;
 use serde_json::{Map, Value, json};
 
+use crate::admin::Directory;
+
 /// Adds `held_back_sums` and each `own_decline`.
 pub(super) fn add_sums(report: &mut Value) {
     mark_own_declines(report);
@@ -10,6 +12,23 @@ pub(super) fn add_sums(report: &mut Value) {
     let routes = by_route.into_iter().flatten().flat_map(Map::keys);
     let sums: Map<_, _> = routes.map(|route| (route.clone(), sums_of(report, route))).collect();
     report["held_back_sums"] = sums.into();
+}
+
+/// Marks the rows of shadow mode that protection would have refused, and adds them up for each route.
+pub(super) fn add_refused_retries(report: &mut Value, directory: &dyn Directory) {
+    for route in directory.watched_routes() {
+        let mut sum = 0;
+        let rows = report["would_hold_back"].get_mut(&route).and_then(Value::as_array_mut);
+        for row in rows.into_iter().flatten() {
+            if directory.would_refuse_retry(&route, cause(row)) {
+                row["refused"] = true.into();
+                sum += row["count"].as_u64().unwrap_or_default();
+            }
+        }
+        if let Some(counts) = report["routes"].get_mut(&route) {
+            counts["refused_retries"] = sum.into();
+        }
+    }
 }
 
 /// A client that gets its own 4xx again can take a new key, so people don't call it blocked.

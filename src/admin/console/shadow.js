@@ -19,7 +19,13 @@ const REASONS = {
   without_scope: "named no valid caller",
   mismatches: "reused the key of a different request",
   would_refuse: "had too large a body or a wrongly spelled path",
+  refused_retries: "retried after an error or a lost response",
 };
+
+const ABOUT_RETRIES =
+  "Such a retry would get the stored error, or 409 until somebody decides. " +
+  "Its first try may have charged, so it also counts as a duplicate. " +
+  "If your API knows that nothing was charged, let it return 503 with `Retry-After`, but never after a timeout.";
 
 const ADVICE =
   "Check those clients before you write `mode: protect`, because a route can’t return to shadow mode while it has keys. " +
@@ -56,8 +62,39 @@ function mayCountTwice(report) {
   return reasons.includes(REASONS.would_refuse) && reasons.some((reason) => reason !== REASONS.would_refuse);
 }
 
+/**
+ * @param {Report} report
+ * @param {string} member
+ */
+function countOf({ routes, watched_routes: watched }, member) {
+  return watched.reduce((sum, route) => sum + (Object.hasOwn(routes, route) ? routes[route][member] : 0), 0);
+}
+
+/**
+ * The count of retries can be too high, because the report merges its rare rows.
+ * @param {Report} report
+ */
+const hasRetries = (report) => countOf(report, "refused_retries") > 0;
+
 /** @param {Report} report */
-const upTo = (report) => (mayCountTwice(report) ? "up to " : "");
+const upTo = (report) => (mayCountTwice(report) || hasRetries(report) ? "up to " : "");
+
+/** @param {{ count: number, reason: string }} refusal */
+const inWords = ({ count, reason }) =>
+  `${reason === REASONS.refused_retries ? "up to " : ""}${count.toLocaleString("en")} ${reason}`;
+
+/**
+ * The ledger doesn't say which keys had too large a response, so their retries can't be counted.
+ * @param {Report} report
+ */
+function uncounted(report) {
+  const count = countOf(report, "not_replayable");
+  if (!count) return "";
+  return (
+    ` ${several(count, "response")} would have been too large to replay. ` +
+    "A retry would then get 409, and shadow mode can’t count that as refused."
+  );
+}
 
 /**
  * The line for the top of the page, if protection would have refused a request. Only today's requests make it
@@ -76,12 +113,13 @@ export function refusals(days, today) {
     `Protection would have refused ${upTo(today)}${several(countToday, "request")} today, ` +
     `and ${upTo(longest)}${count.toLocaleString("en")} in ${days.days} days`;
   const routes = longest.watched_routes.flatMap((route) => {
-    const reasons = refusalsOn(longest, route).map((it) => `${it.count.toLocaleString("en")} ${it.reason}`);
+    const reasons = refusalsOn(longest, route).map(inWords);
     if (!reasons.length) return [];
     return ["On route ", element("b", {}, route), `, ${reasons.join(", ")}.`, element("br")];
   });
   const twice = mayCountTwice(longest) ? "A request with two of these reasons counts twice. " : "";
-  const text = ["Shadow mode passes such requests to your API.", element("br"), routes, withCode(twice + ADVICE)];
+  const retries = hasRetries(longest) ? [withCode(ABOUT_RETRIES), element("br")] : [];
+  const text = ["Shadow mode passes such requests to your API.", element("br"), routes, retries, withCode(twice + ADVICE)];
   return [{ id: "shadow", mood: countToday ? "warn" : "note", title, text }];
 }
 
@@ -93,7 +131,7 @@ export function refusals(days, today) {
 export function calmNote(days, today) {
   const routes = days.watched_routes;
   if (!routes.length) return "";
-  const unprotected = `Shadow mode doesn’t stop duplicates on ${routesNamed(routes)}.`;
+  const unprotected = `Shadow mode doesn’t stop duplicates on ${routesNamed(routes)}.${uncounted(days)}`;
   if (countRefusals(days) || countRefusals(today)) return unprotected;
   return (
     `${unprotected} It counted no request in ${days.days} days that protection would refuse. ` +

@@ -6,6 +6,7 @@ use super::{
     columns::NOTHING,
     counts::{members, minute, several, sum},
     table::{aligned, word},
+    would_refuse::is_watched,
 };
 
 /// The only column whose zeros are news.
@@ -72,13 +73,13 @@ pub(super) fn tables(report: &Value) -> String {
         section(
             "Requests that a stored response kept from the API:",
             ["ROUTE", "HELD BACK", "BLOCKED", "BY"],
-            rows(&report["held_back"]),
+            rows(&report["held_back"], |_| false),
         ),
         section(LOOK_UP, ["ROUTE", "LAST BLOCKED", "BY", "STORED", "ID"], keys),
         section(
             &format!("Requests that protection would have held back.\n{ONLY_THE_SHOP}"),
             ["ROUTE", "REQUESTS", "BLOCKED", "THE API RESPONDED"],
-            rows(&report["would_hold_back"]),
+            rows(&report["would_hold_back"], |route| is_watched(route, report)),
         ),
         cured_403s(&report["would_hold_back"]).collect(),
     ]
@@ -97,27 +98,35 @@ fn cured_403s(routes: &Value) -> impl Iterator<Item = String> {
 
 /// Empty if each first response is a 201. The headline counts those, and any other response can keep a
 /// buyer from paying.
-fn rows(routes: &Value) -> impl Iterator<Item = [String; 4]> {
+fn rows(routes: &Value, is_watched: impl Fn(&str) -> bool) -> impl Iterator<Item = [String; 4]> {
     let has_news =
         members(routes).flat_map(|(_, rows)| items(rows)).any(|row| row["cause"] != "201");
-    members(routes).filter(move |_| has_news).flat_map(|(route, rows)| {
+    members(routes).filter(move |_| has_news).flat_map(move |(route, rows)| {
+        let is_watched = is_watched(route);
         items(rows).map(move |row| {
             let then = row.get("then").map(|then| format!(", then {}", word(then)));
             let cause = word(&row["cause"]) + &then.unwrap_or_default();
-            [route.clone(), word(&row["count"]), blocks(row).to_owned(), cause]
+            [route.clone(), word(&row["count"]), blocks(row, is_watched).to_owned(), cause]
         })
     })
 }
 
-/// Whether the first response of a row keeps a buyer from paying.
-fn blocks(row: &Value) -> &'static str {
+/// Whether the first response of a row keeps a buyer from paying. While its route is watched, that is
+/// `yes` for the rows that the first lines count.
+fn blocks(row: &Value, is_watched: bool) -> &'static str {
+    let is_reuse = row["cause"].as_str().is_some_and(|cause| cause.starts_with("key-reused"));
+    let is_blocked = if is_watched && !is_reuse {
+        Some(row["refused"] == true)
+    } else {
+        row["blocked"].as_bool().map(|is_blocked| is_blocked && row["own_decline"] != true)
+    };
     // A form with an error gets a 200, and the corrected one a redirect.
     let has_changed = row.get("then").is_some_and(|then| *then != row["cause"]);
-    match row["blocked"].as_bool() {
+    match is_blocked {
         None => "?",
-        Some(true) if row["own_decline"] != true => "yes",
+        Some(true) => "yes",
         Some(false) if has_changed && row["cause"] != "201" => "maybe",
-        Some(_) => "no",
+        Some(false) => "no",
     }
 }
 

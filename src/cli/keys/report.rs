@@ -114,6 +114,7 @@ fn summary(
     lines.extend(duplicates(report, would, "would have been ", days));
     lines.extend(unstopped(report).into_iter().chain(held_back::headlines(report, days)));
     lines.extend(would_refuse.none_so_far(days));
+    lines.extend(would_refuse.uncounted());
     lines.extend(verdict::evidence(report, status, days, is_calm));
     lines.join("\n") + "\n"
 }

@@ -5,11 +5,22 @@ use serde_json::Value;
 use super::counts::{members, several, sum};
 
 /// The members of a route's counts that protection would refuse, each with its reason.
-const REASONS: [(&str, &str); 4] = [
+const REASONS: [(&str, &str); 5] = [
     ("without_key", "had no valid key"),
     ("without_scope", "named no valid caller"),
     ("mismatches", "reused the key of a different request"),
     ("would_refuse", "had too large a body or a wrongly spelled path"),
+    (RETRIES, "retried after an error or a lost response"),
+];
+
+/// This count can be too high, because the report merges its rare rows.
+const RETRIES: &str = "refused_retries";
+
+const ABOUT_RETRIES: [&str; 2] = [
+    "Such a retry would get the stored error, or 409 until somebody decides. Its first try may have \
+     charged, so it also counts as a duplicate.",
+    "If your API knows that nothing was charged, let it return 503 with `Retry-After`, but never after \
+     a timeout. See docs/guide/production-checklist.md#cure-the-requests-that-would-be-refused",
 ];
 
 const COUNTED_TWICE: &str = "A request with two of these reasons counts twice.";
@@ -39,9 +50,13 @@ impl<'a> WouldRefuse<'a> {
         self.routes.iter().map(|(_, counts)| total_of(counts)).sum()
     }
 
+    fn count(&self, member: &str) -> u64 {
+        sum(self.routes.iter().map(|(_, counts)| &counts[member]))
+    }
+
     /// The gateway counts a request's size or path even if it has counted its key or its caller.
     fn may_count_twice(&self) -> bool {
-        let for_size_or_path = sum(self.routes.iter().map(|(_, counts)| &counts["would_refuse"]));
+        let for_size_or_path = self.count("would_refuse");
         0 < for_size_or_path && for_size_or_path < self.total()
     }
 
@@ -54,7 +69,11 @@ impl<'a> WouldRefuse<'a> {
         let requests = several(total, "request");
         // Today's number was read later, so it can be higher.
         let today = today.min(total);
-        let up_to = |count| if count > 1 && self.may_count_twice() { "up to " } else { "" };
+        let has_retries = self.count(RETRIES) > 0;
+        let up_to = |count| {
+            let may_be_less = count > 0 && has_retries || count > 1 && self.may_count_twice();
+            if may_be_less { "up to " } else { "" }
+        };
         let mut lines = vec![format!(
             "Protection would have refused {}{requests} in {days}, {}{today} of them today (UTC).",
             up_to(total),
@@ -64,8 +83,23 @@ impl<'a> WouldRefuse<'a> {
             lines.push(format!("On `{route}`, {}.", reasons(counts)));
         }
         lines.extend(self.may_count_twice().then(|| COUNTED_TWICE.to_owned()));
+        if has_retries {
+            lines.extend(ABOUT_RETRIES.map(str::to_owned));
+        }
         lines.extend(ADVICE.map(str::to_owned));
         lines
+    }
+
+    /// The ledger doesn't say which keys had such a response, so their retries can't be counted.
+    pub(super) fn uncounted(&self) -> Option<String> {
+        let count = self.count("not_replayable");
+        (count > 0).then(|| {
+            format!(
+                "{} would have been too large to replay. A retry would then get 409, and shadow mode \
+                 can't count that as refused.",
+                several(count, "response")
+            )
+        })
     }
 
     /// The line for shadow mode without such requests.
@@ -79,7 +113,7 @@ impl<'a> WouldRefuse<'a> {
     }
 }
 
-fn is_watched(route: &str, report: &Value) -> bool {
+pub(super) fn is_watched(route: &str, report: &Value) -> bool {
     report["watched_routes"].as_array().into_iter().flatten().any(|name| name == route)
 }
 
@@ -90,7 +124,8 @@ fn total_of(counts: &Value) -> u64 {
 fn reasons(counts: &Value) -> String {
     let counted = REASONS.iter().filter_map(|(member, reason)| {
         let count = counts[*member].as_u64().filter(|count| *count > 0)?;
-        Some(format!("{count} {reason}"))
+        let up_to = if *member == RETRIES { "up to " } else { "" };
+        Some(format!("{up_to}{count} {reason}"))
     });
     counted.collect::<Vec<_>>().join(", ")
 }
