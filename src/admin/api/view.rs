@@ -53,6 +53,15 @@ struct View<'a> {
     request: RequestView<'a>,
     references: BTreeMap<String, String>,
     response: Option<ResponseView<'a>>,
+    /// Only for a request of shadow mode, which has no stored response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    watched: Option<WatchedView>,
+}
+
+#[derive(Serialize)]
+struct WatchedView {
+    /// The status, and for a redirect its masked path. `None` if no whole response came in time.
+    returned: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -144,6 +153,7 @@ fn text(view: &impl Serialize) -> String {
 fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
     let age = Clock::system().wall().since(entry.since);
     let resent = directory.resent_until(entry);
+    let watched = entry.watched_response().map(|text| WatchedView { returned: returned(text) });
     View {
         id: entry.key.to_string(),
         state: state(entry.state),
@@ -173,10 +183,16 @@ fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         references: directory.references(entry).into_iter().collect(),
-        response: entry.answer.as_ref().map(|it| {
+        response: entry.answer.as_ref().filter(|_| watched.is_none()).map(|it| {
             response(it, entry.attempt, directory.is_event(entry), directory.is_order(entry))
         }),
+        watched,
     }
+}
+
+/// `None` if the text for the response to a watched request has no status.
+pub(super) fn returned(text: String) -> Option<String> {
+    text.starts_with(|first: char| first.is_ascii_digit()).then_some(text)
 }
 
 /// How many seconds the upstream may still be working on an attempt, rounded up. Also if there was an

@@ -35,6 +35,11 @@ const EVENTS = {
       ? ["The gateway found the payment at the API", "good"]
       : [`${who(event)} stored the response: ${event.detail}`, "good"],
   released: (event, events) => [release(event, events)],
+  watched: ({ detail }) => [
+    detail
+      ? `Shadow mode passed it on, and the API returned: ${detail}`
+      : "Shadow mode passed it on, and no whole response came in time",
+  ],
   erased: (event) => [`${who(event)} erased the stored response`],
 };
 

@@ -19,6 +19,10 @@ const AWAITS_PROBE: &str = "
 The probe keeps asking. It stores the response or frees the key, so decide only if you can't wait.
 ";
 
+const WATCHED: &str = "
+This request ran in shadow mode, which stores no response. A retry runs again, also after the switch to protection.
+";
+
 const RELEASE: &str = "the request must run again: oncegate keys release --completed";
 
 /// What the retries of a completed key get.
@@ -39,6 +43,7 @@ pub(super) fn advice(key: &Value) -> String {
             Some(_) | None => ADVICE.to_owned(),
         },
         (_, Some(_)) => AWAITS_RETRY.to_owned(),
+        (_, None) if key["watched"].is_object() => WATCHED.to_owned(),
         (_, None) => about_response(key),
     }
 }

@@ -23,7 +23,10 @@ pub(super) struct Summary {
     #[serde(deserialize_with = "request_or_null")]
     pub(super) request: Request,
     pub(super) references: Value,
+    /// Only the keys of a search have it.
+    pub(super) matched: Value,
     pub(super) response: Value,
+    pub(super) watched: Value,
 }
 
 #[derive(Default, Deserialize)]

@@ -13,13 +13,14 @@ pub(super) type Column = (&'static str, fn(&Summary) -> String);
 pub(super) const SHOWN: usize = 20;
 
 /// Columns without any value are left out.
-pub(super) const COLUMNS: [Column; 13] = [
+pub(super) const COLUMNS: [Column; 14] = [
     ("STATE", |key| word(&key.state)),
     ("ROUTE", |key| word(&key.route)),
     ("ATTEMPT", |key| word(&key.attempt)),
     ("AGE", |key| age(&key.age_seconds)),
     ("CAUSE", |key| word(&key.cause)),
     ("FAILED", failure),
+    ("IN SHADOW MODE", |key| word(&returned(&key.watched).into())),
     ("GATEWAY", |key| word(&key.gateway)),
     ("REQUEST", request),
     ("KEY", |key| word(&key.request.key)),
@@ -30,7 +31,7 @@ pub(super) const COLUMNS: [Column; 13] = [
 ];
 
 /// For the matches of a search.
-const MATCH_COLUMNS: [Column; 9] = [
+const MATCH_COLUMNS: [Column; 10] = [
     ("SINCE", |key| word(&key.since)),
     ("STATE", |key| word(&key.state)),
     ("RESULT", result),
@@ -39,6 +40,7 @@ const MATCH_COLUMNS: [Column; 9] = [
     ("REQUEST", request),
     ("KEY", |key| word(&key.request.key)),
     ("REFERENCES", references),
+    ("MATCHED", |key| matched(&key.matched)),
     ("ID", |key| word(&key.id)),
 ];
 
@@ -90,6 +92,11 @@ fn result(key: &Summary) -> String {
     }
 }
 
+/// What the API returned to a request of shadow mode. `None` for any other key.
+fn returned(watched: &Value) -> Option<&str> {
+    watched.get("returned").map(|it| it.as_str().unwrap_or("no whole response in time"))
+}
+
 /// The status of a stored failure.
 fn failure(key: &Summary) -> String {
     let is_failure = |status: &u64| *status >= 500 || is_refusing(&key.response);
@@ -130,6 +137,14 @@ fn references(key: &Summary) -> String {
     let all = key.references.as_object().into_iter().flatten();
     let all: Vec<_> = all.map(|(name, value)| format!("{name}={}", word(value))).collect();
     if all.is_empty() { NOTHING.to_owned() } else { all.join(" ") }
+}
+
+/// Names the values of a key that equal the text of a search.
+pub(super) fn matched(matched: &Value) -> String {
+    let key = (matched["key"] == true).then(|| "key".to_owned());
+    let references = matched["references"].as_array().into_iter().flatten().map(word);
+    let all: Vec<_> = key.into_iter().chain(references).collect();
+    if all.is_empty() { NOTHING.to_owned() } else { all.join(",") }
 }
 
 /// A time span in its largest unit.
@@ -203,6 +218,7 @@ pub(super) fn key(key: &Value) -> String {
         line("waiters", &key["waiters"]);
     }
     line("fingerprint", &key["request"]["fingerprint"]);
+    line("API returned", &returned(&key["watched"]).into());
     let response = &key["response"];
     line("response", &response["status"]);
     if response["erased"] == true {
