@@ -56,7 +56,7 @@ test("an operator sees a blocked order, looks it up and releases it, and the buy
   assert.deepEqual(counts.slice(0, 2), ["1 duplicate stopped", "2 requests blocked by a stored error or a reused order"]);
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows, ["400\tyes\t2", "302 /thanks/…/…\tno\t1"]);
-  await page.locator("#held-back").getByText("2 responses stored, 0 released").waitFor();
+  await page.locator("#held-back").getByText("The API sent 2 responses to store.").waitFor();
   assert.match(await page.locator("#blocked li").innerText(), /A-17.*Stored 400/s);
   assert.deepEqual(await findings(page), []);
 

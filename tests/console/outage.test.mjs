@@ -30,7 +30,7 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   for (const status of ["201", "201", "402", "402", "500", "500"]) await pay("A-1", status);
   const page = await open(gateway);
 
-  await page.getByRole("heading", { name: "1 payment got a 5xx today or yesterday, which you may have dealt with" }).waitFor();
+  await page.getByRole("heading", { name: "1 payment has a stored 5xx" }).waitFor();
   assert.equal(await page.locator(".verdict").count(), 1);
   assert.match((await page.locator("#blocked li").allInnerTexts()).join(), /^(?!.*402).*Stored 500/s);
   await page.locator("#rows").getByText("402 refused by the API").waitFor();
@@ -70,7 +70,7 @@ test("money at risk comes before the stored 5xx, and the unknown keys don’t pa
   const titles = await page.locator("#decisions").getByRole("heading").allInnerTexts();
   assert.deepEqual(titles, [
     "Money at risk: 1 unknown payment and 1 with a 5xx may have run",
-    "1 payment got a 5xx today or yesterday, which you may have dealt with already",
+    "1 payment has a stored 5xx",
     "Unknown payments that need your decision",
   ]);
   const text = await page.locator(".verdict[data-mood=warn] p").innerText();
@@ -84,7 +84,7 @@ test("no text says that retries get a response whose body is not stored", async 
   const page = await open(gateway);
 
   await page.locator("#blocked").getByText("Retries get 409 not-replayable").waitFor();
-  await page.locator("#rows").getByText("409 not-replayable its 500 was not kept").waitFor();
+  await page.locator("#rows").getByText("The response was not kept, so retries get 409 not-replayable").waitFor();
   await page.locator("#rows").getByRole("button").click();
 
   const details = page.locator("#key .details");
@@ -102,7 +102,7 @@ test("a 5xx stays in the headline after midnight", async () => {
 
   const page = await open(gateway, { prepare: withEmptyToday });
 
-  await page.getByRole("heading", { name: "1 payment got a 5xx today or yesterday" }).waitFor();
+  await page.getByRole("heading", { name: "1 payment has a stored 5xx" }).waitFor();
 });
 
 test("many unknown keys are five rows and a command, and the oldest sets the deadline", async () => {

@@ -120,3 +120,61 @@ test("equal requests without keys are not called duplicates", async () => {
   const counts = await page.locator("#counts p:first-child").allTextContents();
   assert.deepEqual(counts.slice(0, 2), ["0 duplicates stopped", "2 equal requests held back"]);
 });
+
+/**
+ * @param {Gateway} gateway
+ * @param {string} status that of the first key to release
+ */
+async function release(gateway, status) {
+  const [{ id }] = (await gateway.ask(`keys?status=${status}`)).keys;
+  await gateway.keys(`release ${id} --completed --reason unpaid --yes`);
+}
+
+test("a released 5xx is no money at risk, and the route's tile claims no number of releases", async () => {
+  const gateway = await start();
+  await gateway.cut("order-lost");
+  for (const key of ["order-1", "order-2"]) await gateway.pay(key, { "X-Test": "500" });
+  await release(gateway, "5xx");
+
+  const page = await open(gateway, { expected: /status of 404/ });
+
+  assert.deepEqual(await linesWith(page, "1 unknown payment and 1 with a 5xx"), [
+    "bad: Money at risk: 1 unknown payment and 1 with a 5xx may have run",
+    "warn: 1 payment has a stored 5xx",
+  ]);
+  const tile = "The API sent 2 responses to store. Releases by hand aren’t counted here.";
+  assert.equal(await page.locator("#held-back .note").innerText(), tile);
+
+  await page.getByRole("button", { name: "List those that are still stored" }).click();
+  await page.getByRole("heading", { name: "Stored payments" }).waitFor();
+  await page.locator("#rows").getByRole("button").click();
+  await page.getByRole("button", { name: "Release it…" }).click();
+  await page.getByLabel("Reason").fill("the provider has no payment");
+  await page.getByLabel("I have checked").check();
+  await page.getByRole("button", { name: "Release the key" }).click();
+
+  const onlyUnknown = ["bad: Money at risk: 1 payment may have run"];
+  assert.deepEqual(await linesWith(page, "Money at risk: 1 payment"), onlyUnknown);
+  await page.goto(`http://${gateway.admin}/`);
+  await page.locator("#held-back").getByText(tile).waitFor();
+  assert.deepEqual(await linesWith(page, "Money at risk: 1 payment"), onlyUnknown);
+});
+
+test("in a ledger that is too large to read, the 5xx are named apart, with what the page doesn't know", async () => {
+  const gateway = await start();
+  await gateway.cut("order-lost");
+  await gateway.pay("order-1", { "X-Test": "500" });
+  await release(gateway, "5xx");
+  let pages = 0;
+  const respond = (/** @type {{ fulfill: Function }} */ route) =>
+    route.fulfill({ json: { keys: [], unreadable: [], next: `page-${(pages += 1)}` } });
+
+  const page = await open(gateway, { prepare: (/** @type {Page} */ blank) => blank.route(/status=5xx/, respond) });
+
+  await page.getByRole("heading", { name: "Money at risk" }).waitFor();
+  assert.deepEqual(await linesWith(page, "got a 5xx today or yesterday"), [
+    "bad: Money at risk: 1 payment may have run",
+    "warn: 1 payment got a 5xx today or yesterday, which you may have dealt with already",
+  ]);
+  assert.equal(pages, 5);
+});

@@ -1,7 +1,8 @@
 // Lists the keys that block requests, and shows the tables of held-back requests.
 // @ts-check
 
-import { element, fill, find, list, table } from "./dom.js";
+import { element, find, list, table, update } from "./dom.js";
+import * as failures from "./failures.js";
 import { referencesInLine } from "./references.js";
 import { age } from "./time.js";
 import { nameOf, requestOf, retriesGet, several } from "./words.js";
@@ -16,7 +17,14 @@ import { nameOf, requestOf, retriesGet, several } from "./words.js";
  * @property {import("./words.js").Stored | null} response
  *
  * @typedef {{ id: string, order: boolean, at: string, cause: string, key: Key | null, own_decline?: boolean }} Blocked
- * @typedef {{ cause: string, then?: string, count: number, blocked: boolean | null, own_decline?: boolean }} Row
+ *
+ * @typedef {object} Row
+ * @property {string} cause
+ * @property {string} [then]
+ * @property {number} count
+ * @property {boolean | null} blocked
+ * @property {boolean} [own_decline]
+ * @property {boolean} [refused] whether the verdict of shadow mode counts these retries
  *
  * @typedef {object} Report
  * @property {number} days
@@ -28,6 +36,7 @@ import { nameOf, requestOf, retriesGet, several } from "./words.js";
  * @property {Record<string, { stored: number, released: number }>} responses
  * @property {Record<string, Row[]>} held_back
  * @property {Record<string, Row[]>} would_hold_back
+ * @property {string[]} watched_routes
  */
 
 /** @type {Blocked[]} */
@@ -53,6 +62,7 @@ export function listed() {
 
 /** @param {string} id a key that somebody has just decided about */
 export function decided(id) {
+  failures.decided(id);
   for (const blocked of keys) if (blocked.id === id) gone.add(nameOfRequest(blocked));
   showKeys(keys);
 }
@@ -63,7 +73,7 @@ export function show(report) {
   const watched = Object.entries(report.would_hold_back).filter(([, rows]) => isWorthATable(rows));
   const shown = { ...report, would_hold_back: Object.fromEntries(watched) };
   const names = [shown.responses, shown.held_back, shown.would_hold_back].flatMap(Object.keys);
-  fill(
+  update(
     find("held-back"),
     [...new Set(names)].sort().map((route) => ofRoute(route, shown)),
   );
@@ -128,18 +138,17 @@ function advice(status) {
  * @param {string} route
  * @param {Report} report
  */
-function ofRoute(route, { responses, held_back: held, would_hold_back: watched }) {
+function ofRoute(route, { responses, held_back: held, would_hold_back: watched, watched_routes: stillWatched }) {
   const own = (/** @type {object} */ byRoute) => Object.hasOwn(byRoute, route);
-  const { stored, released } = own(responses) ? responses[route] : { stored: 0, released: 0 };
+  const asCounted = (/** @type {Row} */ row) => (stillWatched.includes(route) ? byVerdict(row) : row);
   return element(
     "li",
-    {},
+    { "data-id": route },
     element("h3", {}, `Route ${route}`),
-    own(responses) &&
-      element("p.note", {}, `${several(stored, "response")} stored, ${number(released)} released`),
+    own(responses) && element("p.note", {}, aboutResponses(responses[route])),
     own(held) && isWorthATable(held[route]) && table(["Held back by", "Blocked", "Requests#"], held[route].map(cells)),
     own(watched) && [
-      table(["In shadow mode, the API responded", "Would block", "Requests#"], watched[route].map(cells)),
+      table(["In shadow mode, the API responded", "Would block", "Requests#"], watched[route].map(asCounted).map(cells)),
       element(
         "p.note",
         {},
@@ -157,6 +166,23 @@ function ofRoute(route, { responses, held_back: held, would_hold_back: watched }
     ],
   );
 }
+
+/**
+ * The gateways count a response when it comes, and count no decisions. So this must not read like a
+ * count of the keys that somebody has released.
+ * @param {{ stored: number, released: number }} counts
+ */
+function aboutResponses({ stored, released }) {
+  const freeing = released > 0 ? `, and ${number(released)} that let a retry run` : "";
+  return `The API sent ${several(stored, "response")} to store${freeing}. Releases by hand aren’t counted here.`;
+}
+
+/**
+ * Lets a row of shadow mode block exactly if the verdict counts it. A reused key counts as a mismatch.
+ * @param {Row} row
+ * @returns {Row}
+ */
+const byVerdict = (row) => ({ ...row, blocked: row.refused === true || row.cause.startsWith("key-reused") });
 
 /** @param {Row} row */
 const isCured403 = ({ cause, then }) => ["403", "key-reused after 403"].includes(cause) && /^[23]/.test(then ?? "");

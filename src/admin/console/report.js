@@ -3,7 +3,8 @@
 
 import { Refused, get } from "./api.js";
 import * as blocked from "./blocked.js";
-import { element, fill, find, withCode, write } from "./dom.js";
+import { element, find, update, withCode, write } from "./dom.js";
+import * as failures from "./failures.js";
 import { reasonOf } from "./gateway.js";
 import { countRefusals } from "./shadow.js";
 import { firstDay } from "./time.js";
@@ -41,6 +42,7 @@ export async function refresh() {
     const today = await get("report?days=1");
     // Yesterday's 5xx count, too, because its last minute can be just over.
     const recent = sum(days.stored_5xx) > 0 ? await get("report?days=2") : today;
+    await failures.refresh(sum(recent.stored_5xx) > 0);
     show(days);
     setReports({ days, today, recent });
     return days;
@@ -70,7 +72,7 @@ function show(report) {
   const isKeyless = (/** @type {string} */ route) => report.keyless_routes.includes(route);
   const stopped = Object.fromEntries(held.filter(([route]) => !isKeyless(route)));
   const equal = Object.fromEntries(held.filter(([route]) => isKeyless(route)));
-  fill(
+  update(
     find("counts"),
     count(
       stopped,
@@ -168,7 +170,7 @@ function card(total, [one, many], mood, note) {
   const number = element("b", {}, total.toLocaleString("en"));
   return element(
     "li",
-    { "data-mood": mood },
+    { "data-id": one, "data-mood": mood },
     element("p", {}, number, ` ${total === 1 ? one : many}`),
     element("p.note", {}, note),
   );

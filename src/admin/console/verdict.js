@@ -2,8 +2,9 @@
 // @ts-check
 
 import { listed } from "./blocked.js";
-import { element, find, list, withCode, write } from "./dom.js";
+import { element, find, list, update, withCode, write } from "./dom.js";
 import * as errors from "./errors.js";
+import { stillStored } from "./failures.js";
 import { showFailed } from "./keys.js";
 import * as shadow from "./shadow.js";
 import { firstDay, minute } from "./time.js";
@@ -57,9 +58,8 @@ export function setAway(next) {
 
 export function render() {
   const { days, today, recent } = reports;
-  const failures = recent ? count5xx(recent) : 0;
-  const alarms = [...atRisk(failures), ...(days ? failing(days) : [])];
-  const warnings = [...storedFailures(failures), ...(days ? blockedOrders(days) : []), ...unseen()];
+  const alarms = [...atRisk(stillStored() ?? 0), ...(days ? failing(days) : [])];
+  const warnings = [...storedFailures(recent ? count5xx(recent) : 0), ...(days ? blockedOrders(days) : []), ...unseen()];
   const news = [...alarms, ...warnings];
   const refusals = days && today ? shadow.refusals(days, today) : [];
   const hasRefusalsToday = refusals.some(({ mood }) => mood === "warn");
@@ -70,17 +70,17 @@ export function render() {
   list(parent, lines, { id: (/** @type {Line} */ it) => it.id, version: () => "", create });
   lines.forEach(({ mood, title, text }, at) => {
     const line = parent.children[at];
-    const [heading, before] = line.children;
-    const after = element("p", { "aria-live": "off" }, text);
+    const [heading, paragraph] = line.children;
     line.setAttribute("data-mood", mood);
     write(heading, title);
-    if (!before.isEqualNode(after)) before.replaceWith(after);
+    update(paragraph, text);
   });
   // The unknown keys follow these lines, and must not look like the list of another one.
   find("unknown-title")?.toggleAttribute("hidden", !unknown?.count || lines.at(-1)?.id === "risk");
   document.title = unknown?.count ? `(${unknown.count}) oncegate` : "oncegate";
   const worst = Object.entries(COLOURS).find(([mood]) => lines.some((it) => it.mood === mood));
-  showIcon(worst?.[1]);
+  // A hidden page doesn't ask the gateway, so it can't know that all is still well.
+  showIcon(document.hidden && worst?.[0] === "good" ? COLOURS.unseen : worst?.[1]);
 }
 
 /** @param {Line} line */
@@ -91,20 +91,23 @@ function create({ id }) {
     id === "blocked" && button(errors.count, "Count the orders’ stored errors"),
     id === "5xx" && button(showFailed, "List those that are still stored"),
   ];
-  return element("div.verdict", {}, element("h2"), element("p"), actions);
+  return element("div.verdict", {}, element("h2"), element("p", { "aria-live": "off" }), actions);
 }
 
 /** @param {Report} report */
 const count5xx = ({ stored_5xx: counts }) => Object.values(counts).reduce((sum, it) => sum + it, 0);
 
 /**
- * @param {number} failures the 5xx that were stored today and yesterday
+ * @param {number} counted the 5xx that were stored today and yesterday, with those that are gone
  * @returns {Line[]}
  */
-function storedFailures(failures) {
-  if (!failures) return [];
-  const settled = failures === 1 ? "which you may have dealt with already" : "including any that you have dealt with";
-  const title = `${several(failures, "payment")} got a 5xx today or yesterday, ${settled}`;
+function storedFailures(counted) {
+  const stored = stillStored();
+  if (!(stored ?? counted)) return [];
+  const settled = counted === 1 ? "which you may have dealt with already" : "including any that you have dealt with";
+  const title = stored
+    ? `${several(stored, "payment has", "payments have")} a stored 5xx`
+    : `${several(counted, "payment")} got a 5xx today or yesterday, ${settled}`;
   const text =
     "Such a payment may have run, so look it up at the API before you release its key, " +
     "and before the key expires (after 24 hours by default).";
@@ -112,7 +115,7 @@ function storedFailures(failures) {
 }
 
 /**
- * @param {number} failures the stored 5xx, which may have run, too
+ * @param {number} failures the 5xx that are known to be still stored, which may have run, too
  * @returns {Line[]}
  */
 function atRisk(failures) {
@@ -199,6 +202,10 @@ function unseen() {
  */
 function otherwise(hasRefusalsToday) {
   const { days, today } = reports;
+  if (isAway) {
+    const title = "This page can’t see whether a payment needs you";
+    return { id: "otherwise", mood: "unseen", title, text: "It gets no news from the gateway." };
+  }
   if (!unknown || !days || !today) {
     const title = unknown ? "Reading the report…" : "Looking for unknown keys…";
     return { id: "otherwise", mood: "unseen", title, text: "" };
@@ -214,14 +221,24 @@ function otherwise(hasRefusalsToday) {
     all ? `${share}${last ? `, the last at ${minute(last)}` : ""}.` : "No request has succeeded or failed today.",
     without.length > 0 && `None has succeeded on ${without.join(", ")}.`,
     Boolean(unknown.awaiting) && `${several(unknown.awaiting, "key is", "keys are")} unknown until a retry comes.`,
-    count5xx(days) > 0 && `Before yesterday, ${several(count5xx(days), "payment")} got a 5xx that was stored.`,
+    count5xx(days) > 0 && earlierFailures(days),
     listed().others > 0 && "Requests were blocked. See below.",
     errors.result(days),
     shadow.calmNote(days, today),
   );
-  const mood = succeeded && !without.length && !isAway && !hasRefusalsToday ? "good" : "unseen";
+  const mood = succeeded && !without.length && !hasRefusalsToday ? "good" : "unseen";
   // A blocked request or an older 5xx can still need a person, so the title speaks only of lost responses.
   return { id: "otherwise", mood, title: "No payment with a lost response is waiting for your decision", text };
+}
+
+/**
+ * What a calm page says about the 5xx that the report has counted.
+ * @param {Report} days
+ */
+function earlierFailures(days) {
+  const payments = several(count5xx(days), "payment");
+  if (stillStored() === null) return `Before yesterday, ${payments} got a 5xx that was stored.`;
+  return `In ${days.days} days, ${payments} got a 5xx. No 5xx is stored any more.`;
 }
 
 /** @param {(string | false)[]} parts */
