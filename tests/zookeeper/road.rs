@@ -20,7 +20,7 @@ const CLIENT: &str = "127.0.0.1";
 const CAPTURE: &str = "/v1/charges/{id}/capture";
 
 /// The references that `init` writes into each route.
-const ORDER: &str = "references: { order: /order, amount: /amount }";
+const ORDER: &str = "references: { order: /order, amount: /amount, caller: scope }";
 
 struct Shop {
     api: Upstream,
@@ -66,6 +66,7 @@ fn search() -> Request {
 impl Shop {
     async fn open() -> Self {
         let api = Upstream::scripted(|received| match received.header("x-forwarded-proto") {
+            Some("https") if received.header("x-outage").is_some() => answer("502 Down", "", ""),
             Some("https") => answer("201 Created", "", "paid"),
             Some(_) | None => {
                 answer("301 Moved Permanently", "Location: https://api.test/\r\n", "")
@@ -101,13 +102,35 @@ impl Shop {
 
     /// Takes steps 1 to 3, with this text after the servers, and with these options before the guide's.
     async fn set_up(&self, chroot: &str, options: &str) -> Home {
+        let home = self.write_file(chroot, options).await;
+        self.create_ledger(&home).await;
+        home
+    }
+
+    async fn write_file(&self, chroot: &str, options: &str) -> Home {
         let home = Home::new();
         let init = block(SET_UP, "oncegate init")
             .replace("zk3:2181", &format!("zk3:2181{chroot}"))
             .replace("oncegate init", &format!("oncegate init {options}"));
-        for commands in [&init, block(SET_UP, "ledger init"), block(SET_UP, "oncegate doctor\n")] {
-            self.run(&home, commands).await;
+        self.run(&home, &init).await;
+        home
+    }
+
+    async fn create_ledger(&self, home: &Home) {
+        for commands in [block(SET_UP, "ledger init"), block(SET_UP, "oncegate doctor\n")] {
+            self.run(home, commands).await;
         }
+    }
+
+    /// Takes the same steps with the upstreams and the routes of the `real` file, which come last in it.
+    async fn set_up_rehearsal(&self, real: &Home) -> Home {
+        let home = self.write_file("/oncegate-rehearsal", "").await;
+        let [own, real] = [&home, real].map(|home| {
+            let file = fs::read_to_string(home.file()).unwrap();
+            file[file.find("\nupstreams:").unwrap()..].to_owned()
+        });
+        home.change(&own, &real.replace("mode: watch", "mode: protect"));
+        self.create_ledger(&home).await;
         home
     }
 
@@ -191,9 +214,13 @@ async fn find_refusals(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
         }
     }
     assert_eq!(shop.api.count() - before, 7);
+    let refund = post("outage").to("/v1/refunds").header("X-Outage", "1");
+    for _ in 0..4 {
+        assert_eq!(ask(balancer.address, &refund).await.status, 502);
+    }
     let shown = block(CHECKLIST, "\"without_key\"]");
     let shown = rows(&shown.replace("10.0.3.7", CLIENT).replace("10.0.2.4", CLIENT));
-    eventually("the guide's two rows", async || count().await == shown).await;
+    eventually("the guide's three rows", async || count().await == shown).await;
 
     // The other two lines of the log have their reason in other fields.
     for request in [post("reused"), post("reused").body("amount=6"), post("k").to("/v1/Charges")] {
@@ -236,7 +263,7 @@ async fn each_result_on_the_road_through_shadow_mode_is_what_the_guide_says() {
     .await;
     find_refusals(&shop, &real, &gateways).await;
 
-    let rehearsal = shop.set_up("/oncegate-rehearsal", "").await;
+    let rehearsal = shop.set_up_rehearsal(&real).await;
     let rehearsing = two_gateways(&rehearsal).await;
     assert_eq!(shop.test_charge(&rehearsal, &rehearsing).await, (1, 1));
     rehearsing.into_iter().for_each(Gateway::kill);
