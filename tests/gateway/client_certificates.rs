@@ -130,6 +130,21 @@ async fn an_operator_finds_a_key_by_the_name_in_the_certificate() {
 }
 
 #[tokio::test]
+async fn the_reference_to_the_caller_has_the_name_in_the_certificate() {
+    let clients = Authority::new();
+    let upstream = Upstream::start();
+    let (gateway, home, ca) = start(&upstream, &clients, "'certificate:subject'", "").await;
+    home.change("scope: [", "store_key: always, references: { caller: scope }, scope: [");
+    gateway.reload().await;
+    let shop = clients.sign("north", SHOP);
+    assert_eq!(Curl::new(gateway.address).trust(&ca).identity(&shop).pay("a").await.status, 201);
+
+    let (_, list) = gateway.keys("list").await;
+
+    assert!(list.contains("caller=CN=north "), "{list}");
+}
+
+#[tokio::test]
 #[ignore = "is slow: run tests/run.sh"]
 async fn after_a_change_of_the_authorities_connections_end_with_their_request() {
     let (old, new) = (Authority::named("old"), Authority::named("new"));

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use crate::{keys::keys, redirects::moved};
 
 const ALWAYS: &str = "store_key: always, references: { order: /order }";
-const SECRET: &str = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c";
+pub(crate) const SECRET: &str = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c";
 
 /// Returns the exit code and the JSON.
-async fn find(gateway: &Gateway, text: &str) -> (i32, Value) {
+pub(crate) async fn find(gateway: &Gateway, text: &str) -> (i32, Value) {
     let found = keys(gateway, &["find", text, "--json"], "").await;
     (found.code, serde_json::from_str(&found.text).unwrap_or_else(|_| panic!("{found:?}")))
 }
@@ -38,7 +38,7 @@ async fn an_order_that_was_paid_under_two_keys_is_found_and_named_as_such() {
     let table = keys(&gateway, &["find", "=o-4711"], "").await;
     assert!(table.error.contains("PAID 2 TIMES") && table.text.contains(" 402 "), "{table:?}");
     let sheet = keys(&gateway, &["find", "other", "--csv"], "").await.text;
-    assert!(sheet.ends_with(",'201,,,'=o-47110\n"), "{sheet}");
+    assert!(sheet.ends_with(",'201,,,'=o-47110,key\n"), "{sheet}");
     let none = keys(&gateway, &["find", "o-4712"], "").await;
     assert!(none.code == 3 && none.error.starts_with("Not found."), "{none:?}");
     let found = keys(&gateway, &["find", "other"], "").await;
@@ -53,56 +53,6 @@ async fn an_order_that_was_paid_under_two_keys_is_found_and_named_as_such() {
     assert_eq!(gateway.keys(&format!("erase {id} --reason r --yes")).await.0, 0);
     assert_eq!(find(&gateway, "=o-47110").await.0, 4);
     assert_eq!(upstream.count(), 6);
-}
-
-#[tokio::test]
-async fn only_the_payments_of_one_order_count_together() {
-    let upstream = Upstream::always(answer("201 Created", "", "paid"));
-    let rules = "store_key: always, references: { order: /order, amount: /amount }";
-    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
-    // Each payment joins those before it.
-    for (key, body, twice) in [
-        ("a", json!({ "order": "1999", "amount": 500 }), &[][..]),
-        ("b", json!({ "order": "7", "amount": 1999 }), &[]),
-        ("c", json!({ "order": "8", "amount": 1999 }), &[]),
-        ("d", json!({ "amount": 1999 }), &[]),
-        ("e", json!({ "order": "8", "amount": 1999 }), &["order 8"]),
-        ("1999", json!({}), &["order 1999", "order 8"]),
-        ("f", json!({ "amount": 1999 }), &["amount 1999", "order 1999", "order 8"]),
-    ] {
-        assert_eq!(gateway.ask(&post(key).body(body.to_string())).await.status, 201);
-
-        let told = keys(&gateway, &["find", "1999"], "").await.error;
-
-        let warnings: Vec<_> = told.lines().filter(|it| it.starts_with("warning:")).collect();
-        let wanted = twice.iter().map(|group| {
-            format!(
-                "warning: 2 payments with {group} got a success. If they are one order, it may be \
-                 PAID 2 TIMES."
-            )
-        });
-        assert_eq!(warnings, wanted.collect::<Vec<_>>(), "after {key}");
-    }
-    assert_eq!((&find(&gateway, "1999").await.1["paid"], upstream.count()), (&json!(7), 7));
-}
-
-#[tokio::test]
-async fn other_references_part_equal_amounts_and_an_order_hides_no_equal_key() {
-    let upstream = Upstream::always(answer("201 Created", "", "paid"));
-    let rules = "store_key: always, references: { order: /order, bill: /bill, amount: /amount }";
-    let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
-    for (key, body) in [
-        ("a", json!({ "bill": "7", "amount": 1999 })),
-        ("b", json!({ "bill": "8", "amount": 1999 })),
-        ("bill-55", json!({ "order": "x" })),
-        ("c", json!({ "bill": "bill-55" })),
-    ] {
-        assert_eq!(gateway.ask(&post(key).body(body.to_string())).await.status, 201);
-    }
-    for (text, is_twice) in [("1999", false), ("bill-55", true)] {
-        let told = keys(&gateway, &["find", text], "").await.error;
-        assert_eq!(told.contains("PAID 2 TIMES"), is_twice, "{told}");
-    }
 }
 
 #[tokio::test]

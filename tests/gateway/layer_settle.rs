@@ -27,7 +27,8 @@ async fn keys_and_references_are_decrypted_and_the_response_is_stored_encrypted(
         .file(home.ledger())
         .set("key_secret", "the-first-secret-of-this-test")
         .set("answer_secrets", SECRET)
-        .set("idempotency.references.order", "/order");
+        .set("idempotency.references.order", "/order")
+        .set("idempotency.references.caller", "scope");
     let request = post("k").body(r#"{"order":"o-7"}"#);
     let layer = builder.clone().build().await.unwrap();
     ask(service.with_axum(&layer).await, &request.clone().header("X-Lose", "1")).await;
@@ -39,6 +40,7 @@ async fn keys_and_references_are_decrypted_and_the_response_is_stored_encrypted(
     let layer = builder.build().await.unwrap();
     let [key] = &unknown(&layer).await[..] else { panic!("one key is unknown") };
     assert_eq!((key.key.as_deref(), &*key.references["order"]), (Some("k"), "o-7"));
+    assert!(key.references["caller"].starts_with('#'), "{:?}", key.references);
     assert_eq!((key.method.as_deref(), key.path.as_deref()), (Some("POST"), Some("/v1/charges")));
     let response = Response::builder().header("set-cookie", "a=1").body("paid in secret").unwrap();
     layer.unknown_keys().resolve(&key.id, key.fencing_token, response, "found").await.unwrap();

@@ -47,6 +47,7 @@ pub(crate) enum Keys {
     /// Reads the whole ledger, and Ctrl-C stops it. Finds completed keys on routes with `store_key: always`.
     /// Exits with 0 if a key matches, 3 if none does, and 4 if none matches but the search is incomplete.
     /// Near matches, like `ORD-42` for `ord-0042`, are listed apart, and don't change the exit code.
+    /// Neither do keys that have the text only as their amount or their `caller`.
     Find {
         #[command(flatten)]
         api: ApiArguments,

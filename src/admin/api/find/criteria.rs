@@ -5,8 +5,11 @@ use std::sync::Arc;
 use oncegate_core::domain::{IdempotencyKey, KeyRules, Note, References};
 use oncegate_ledger::Entry;
 
-use super::near::{Likeness, Loose};
-use crate::admin::{Directory, is_amount};
+use super::{
+    matched::{Fit, Matched, Rank},
+    near::{Likeness, Loose},
+};
+use crate::admin::{Directory, is_listed_apart};
 
 pub(super) struct Criteria {
     text: String,
@@ -18,11 +21,18 @@ pub(super) struct Criteria {
     directory: Arc<dyn Directory>,
 }
 
+/// Why a search lists a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Hit {
+    Exact(Matched),
+    Near(Likeness),
+}
+
+/// Whether a search can tell if a key belongs to the order that its text names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
-    Match,
-    Other,
-    /// Its name isn't stored, and no reference matches.
+    Clear,
+    /// Its name isn't stored, and no reference shows that it is this order.
     Nameless,
     /// It was encrypted with a secret that this gateway lacks.
     Encrypted,
@@ -80,21 +90,24 @@ impl Criteria {
         })
     }
 
-    /// Also says why a key that doesn't match is near the text.
-    pub(super) fn judge(&self, entry: &Entry) -> (Verdict, Option<Likeness>) {
+    pub(super) fn judge(&self, entry: &Entry) -> (Verdict, Option<Hit>) {
         let by_id = self.loose.is_id(entry.key).then_some(Likeness::Id);
-        let Some(request) = &entry.request else { return (Verdict::Nameless, by_id) };
+        let Some(request) = &entry.request else {
+            return (Verdict::Nameless, by_id.map(Hit::Near));
+        };
         let open = |stored| self.directory.client_key(&entry.key, stored);
         let name = request.line().map(|(.., stored)| open(stored));
-        if name.iter().flatten().any(|name| self.is_name(name, entry)) {
-            return (Verdict::Match, None);
-        }
+        let fit = name.iter().flatten().find_map(|name| self.fit(name, entry));
         let references = self.directory.references(entry);
-        if references.iter().any(|(_, value)| trim(value) == self.text) {
-            return (Verdict::Match, None);
+        let matched =
+            Matched::of(&self.text, fit, &references, || self.directory.expects_order(entry));
+        if matched.as_ref().is_some_and(Matched::counts) {
+            return (Verdict::Clear, matched.map(Hit::Exact));
         }
-        let is_near = name.iter().flatten().any(|name| self.is_near_name(name, entry))
-            || references.iter().any(|(name, it)| self.loose.resembles(it) && !is_amount(name));
+        let is_near = fit.is_none() && name.iter().flatten().any(|it| self.is_near_name(it, entry))
+            || references
+                .iter()
+                .any(|(name, it)| self.loose.resembles(it) && !is_listed_apart(name));
         // The forwarded key is a reference that is never encrypted.
         let annex = (references.len() <= 1).then(|| entry.annex());
         let stored = annex.as_ref().and_then(|annex| annex.references.as_ref());
@@ -104,9 +117,12 @@ impl Criteria {
             // A request without a key has no name to keep.
             None if !entry.key.is_keyless() || request.target().is_none() => Verdict::Nameless,
             _ if self.directory.lacks_order_reference(entry, &references) => Verdict::Orderless,
-            Some(Some(_)) | None => Verdict::Other,
+            Some(Some(_)) | None => Verdict::Clear,
         };
-        (verdict, by_id.or(is_near.then_some(Likeness::Spelling)))
+        let near = by_id.or(is_near.then_some(Likeness::Spelling));
+        // Another spelling of the order says more than an equal amount.
+        let exact = matched.filter(|it| it.rank != Rank::Apart || near.is_none());
+        (verdict, exact.map(Hit::Exact).or(near.map(Hit::Near)))
     }
 
     fn is_near_name(&self, name: &str, entry: &Entry) -> bool {
@@ -119,16 +135,18 @@ impl Criteria {
     }
 
     /// `stored` is the value of a header.
-    fn is_name(&self, stored: &str, entry: &Entry) -> bool {
+    fn fit(&self, stored: &str, entry: &Entry) -> Option<Fit> {
         let unquoted = unquoted(stored);
         let name = trim(unquoted.as_ref().map_or(stored, IdempotencyKey::as_str));
         if name == self.key || name == self.text {
-            return true;
+            return Some(Fit::Whole);
         }
-        let parts = name.split('/').map(trim);
-        name.contains('/')
-            && (parts.clone().any(|part| part == self.part)
-                || parts.eq(self.key.split('/').map(trim)))
-            && self.directory.has_joined_key(entry)
+        let mut parts = name.contains('/').then(|| name.split('/').map(trim))?;
+        let fit = if parts.clone().eq(self.key.split('/').map(trim)) {
+            Fit::Whole
+        } else {
+            parts.any(|part| part == self.part).then_some(Fit::Part)?
+        };
+        self.directory.has_joined_key(entry).then_some(fit)
     }
 }

@@ -4,6 +4,7 @@
 
 mod criteria;
 mod groups;
+mod matched;
 mod near;
 mod pace;
 mod search;
@@ -60,7 +61,7 @@ struct LinesBody(mpsc::Receiver<Bytes>);
 const MAX_SEARCHES: usize = 8;
 const MAX_SCANS: usize = 2;
 
-/// A text like `500` can equal the amount of many payments.
+/// For each rank of matches. A customer or a shop can have many payments.
 const MAX_MATCHES: usize = 200;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
@@ -81,8 +82,8 @@ pub(super) async fn find(
         let detail = format!("this gateway runs {MAX_SEARCHES} searches already; try again later");
         Problem::new(Code::TooManySearches, detail)
     })?;
-    // The matches, one line of progress, and the end.
-    let (sender, receiver) = mpsc::channel(MAX_MATCHES + 2);
+    // The three ranks of matches, one line of progress, and the end.
+    let (sender, receiver) = mpsc::channel(3 * MAX_MATCHES + 2);
     drop(tokio::spawn(async move {
         let (lines, seen) = (Lines(sender), AtomicU64::new(0));
         let search = Search::new(&api, &searches, criteria, &lines, &seen);

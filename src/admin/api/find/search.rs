@@ -19,8 +19,9 @@ use tokio::{
 use super::{
     super::{Api, view},
     Lines, MAX_MATCHES, MAX_SCANS, Searches,
-    criteria::{Criteria, Verdict},
+    criteria::{Criteria, Hit, Verdict},
     groups::Matches,
+    matched::{Matched, Rank},
     near::Likeness,
     unseen::Unseen,
 };
@@ -33,9 +34,14 @@ pub(super) struct Search<'a> {
     seen: &'a AtomicU64,
     /// The keys that were sent.
     matches: Matches,
+    /// Whether it has left out matches that have the text in another reference than the order.
+    has_more_matches: bool,
     /// The near matches, which the end lists.
     near: Vec<(Likeness, Entry)>,
     has_more_near: bool,
+    /// The keys that have the text only as their amount or their caller. The end lists them, too.
+    apart: Vec<(Matched, Entry)>,
+    has_more_apart: bool,
     /// The keys that this gateway executed at the start, and that no page has had.
     executing: HashSet<KeyId>,
     /// These two count one pass through the keys, so that no key counts twice.
@@ -43,8 +49,8 @@ pub(super) struct Search<'a> {
     unseen: Unseen,
 }
 
-/// The matches of a page, and its near matches with their likeness.
-type Hits = Vec<(Option<Likeness>, Entry)>;
+/// The keys of a page that the search lists.
+type Hits = Vec<(Hit, Entry)>;
 
 /// Why a search ended early.
 #[derive(Debug, thiserror::Error)]
@@ -74,6 +80,9 @@ const MAX_EXECUTING: usize = 128;
 /// The near matches of each likeness that a search lists.
 const MAX_NEAR: usize = 20;
 
+/// The keys that a search lists apart. A text like `500` can equal the amount of very many.
+const MAX_APART: usize = 20;
+
 // === impl Search ===
 
 impl<'a> Search<'a> {
@@ -94,8 +103,11 @@ impl<'a> Search<'a> {
             lines,
             seen,
             matches,
+            has_more_matches: false,
             near: Vec::new(),
             has_more_near: false,
+            apart: Vec::new(),
+            has_more_apart: false,
             executing,
             read: 0,
             unseen,
@@ -105,20 +117,33 @@ impl<'a> Search<'a> {
     /// Sends the matches, and returns the end. Cancel safe.
     pub(super) async fn run(mut self) -> Value {
         let stopped = self.read_all().await.err().map(|stopped| stopped.to_string());
-        let unseen = stopped.into_iter().chain(self.criteria.blind_spot());
+        let left_out = self.has_more_matches.then(|| {
+            format!(
+                "Over {MAX_MATCHES} keys have the text in another reference than `order`, or in a part of \
+                 their key, and the search has left some of those out."
+            )
+        });
+        let unseen = stopped.into_iter().chain(left_out).chain(self.criteria.blind_spot());
         let unseen: Vec<_> = unseen.chain(self.unseen.sentences(&*self.api.directory)).collect();
         let near = self.near.iter().map(|(likeness, entry)| {
             json!({ "by": likeness.code(), "key": view::value(entry, &*self.api.directory) })
         });
+        let apart = self.apart.iter().map(|(matched, entry)| self.view(matched, entry));
         let mut end = json!({
             "complete": unseen.is_empty(),
             "seen": self.seen.load(Ordering::Relaxed),
             "unseen": unseen,
             "near": near.collect::<Vec<_>>(),
             "more_near": self.has_more_near,
+            "apart": apart.collect::<Vec<_>>(),
+            "more_apart": self.has_more_apart,
         });
         self.matches.add_to(&mut end);
         end
+    }
+
+    fn view(&self, matched: &Matched, entry: &Entry) -> Value {
+        matched.add_to(view::value(entry, &*self.api.directory))
     }
 
     async fn read_all(&mut self) -> Result<(), Stopped> {
@@ -186,12 +211,12 @@ impl<'a> Search<'a> {
         let comparing = spawn_blocking(move || {
             let mut matches = Vec::new();
             for entry in entries {
-                let (verdict, likeness) = criteria.judge(&entry);
-                if counts && !matches!(verdict, Verdict::Match | Verdict::Other) {
+                let (verdict, hit) = criteria.judge(&entry);
+                if counts && verdict != Verdict::Clear {
                     unseen.count(verdict, &entry);
                 }
-                if verdict == Verdict::Match || likeness.is_some() {
-                    matches.push((likeness, entry));
+                if let Some(hit) = hit {
+                    matches.push((hit, entry));
                 }
             }
             (matches, unseen)
@@ -203,32 +228,70 @@ impl<'a> Search<'a> {
     }
 
     async fn send(&mut self, hits: Hits) -> Result<(), Stopped> {
-        for (likeness, entry) in hits {
-            if let Some(likeness) = likeness {
-                self.keep_near(likeness, entry).await;
-                continue;
-            }
-            if self.matches.update(&entry, &*self.api.directory) {
-                continue;
-            }
-            if self.matches.len() == MAX_MATCHES {
-                return Err(Stopped::TooMany);
-            }
-            // A page lacks the probe's notes, and can have an old copy of a key that was erased.
-            let (entry, failed): (_, Option<LedgerError>) =
-                match self.api.operator.show(entry.key).await {
-                    Ok(Some(now)) if now.key != entry.key => (entry, None),
-                    Ok(Some(now)) if self.criteria.judge(&now).0 == Verdict::Match => (now, None),
-                    Ok(_) => continue,
-                    Err(error) => (entry, Some(error)),
-                };
-            self.matches.add(&entry, &*self.api.directory);
-            self.lines.send("match", &view::entry(&entry, &*self.api.directory));
-            if let Some(error) = failed {
-                return Err(ListError::from(error).into());
+        for (hit, entry) in hits {
+            match hit {
+                Hit::Near(likeness) => self.keep_near(likeness, entry).await,
+                Hit::Exact(matched) if matched.rank == Rank::Apart => {
+                    self.keep_apart(matched, entry).await;
+                }
+                Hit::Exact(matched) => self.send_match(matched, entry).await?,
             }
         }
         Ok(())
+    }
+
+    async fn send_match(&mut self, matched: Matched, entry: Entry) -> Result<(), Stopped> {
+        if self.matches.update(&entry, &*self.api.directory) || !self.has_room(matched.rank)? {
+            return Ok(());
+        }
+        // A page lacks the probe's notes, and can have an old copy of a key that was erased.
+        let (matched, entry, failed): (_, _, Option<LedgerError>) =
+            match self.api.operator.show(entry.key).await {
+                Ok(Some(now)) if now.key != entry.key => (matched, entry, None),
+                Ok(Some(now)) => match self.criteria.judge(&now).1 {
+                    Some(Hit::Exact(it)) if it.rank != Rank::Apart && self.has_room(it.rank)? => {
+                        (it, now, None)
+                    }
+                    Some(Hit::Exact(_) | Hit::Near(_)) | None => return Ok(()),
+                },
+                Ok(None) => return Ok(()),
+                Err(error) => (matched, entry, Some(error)),
+            };
+        self.matches.add(&entry, &matched, &*self.api.directory);
+        self.lines.send("match", &self.view(&matched, &entry));
+        failed.map_or(Ok(()), |error| Err(ListError::from(error).into()))
+    }
+
+    /// Only the hits on the order stop a search. After too many others, it goes on to look for the order.
+    fn has_room(&mut self, rank: Rank) -> Result<bool, Stopped> {
+        if self.matches.count(rank) < MAX_MATCHES {
+            return Ok(true);
+        }
+        if rank == Rank::Order {
+            return Err(Stopped::TooMany);
+        }
+        self.has_more_matches = true;
+        Ok(false)
+    }
+
+    /// Reads the key again, like a near match.
+    async fn keep_apart(&mut self, matched: Matched, entry: Entry) {
+        if self.apart.iter().any(|(_, known)| known.key == entry.key) {
+            return;
+        }
+        if self.apart.len() == MAX_APART {
+            self.has_more_apart = true;
+            return;
+        }
+        match self.api.operator.show(entry.key).await {
+            Ok(Some(now)) if now.key == entry.key => {
+                if self.criteria.judge(&now).1 == Some(Hit::Exact(matched.clone())) {
+                    self.apart.push((matched, now));
+                }
+            }
+            Ok(Some(_)) | Err(_) => self.apart.push((matched, entry)),
+            Ok(None) => {}
+        }
     }
 
     /// Reads the key again, like a match. If that fails, the search goes on with the page's copy.
@@ -242,7 +305,9 @@ impl<'a> Search<'a> {
         }
         match self.api.operator.show(entry.key).await {
             Ok(Some(now)) if now.key == entry.key => {
-                self.near.extend(self.criteria.judge(&now).1.map(|likeness| (likeness, now)));
+                if let Some(Hit::Near(likeness)) = self.criteria.judge(&now).1 {
+                    self.near.push((likeness, now));
+                }
             }
             Ok(Some(_)) | Err(_) => self.near.push((likeness, entry)),
             Ok(None) => {}

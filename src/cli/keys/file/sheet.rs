@@ -6,7 +6,10 @@ use csv::{Position, StringRecord, Writer};
 use serde_json::Value;
 
 use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES, TOKEN_PREFIX};
-use crate::cli::keys::{summary::Summary, table::word};
+use crate::cli::keys::{
+    summary::Summary,
+    table::{matched, word},
+};
 
 /// The title of a column, and its place in a key.
 pub(in crate::cli::keys) type Fact = (&'static str, fn(&Summary) -> &Value);
@@ -35,7 +38,8 @@ enum Column {
     Other,
 }
 
-/// Formats keys, and adds the status of each stored response, as the column `result`.
+/// Formats the matches of a search, and adds the columns `result`, with the status of each stored response,
+/// and `matched`.
 pub(in crate::cli::keys) fn write_with_results(page: &Value) -> String {
     const INFALLIBLE: &str = "rows of text and of equal length are written to memory";
     let facts = [&FACTS[..], &[RESULT]].concat();
@@ -43,10 +47,13 @@ pub(in crate::cli::keys) fn write_with_results(page: &Value) -> String {
     let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
     let references = keys.iter().filter_map(|key| key["references"].as_object());
     let references: BTreeSet<&String> = references.flat_map(|it| it.keys()).collect();
-    writer.write_record(titles(&facts, references.iter().copied())).expect(INFALLIBLE);
+    let mut titles = titles(&facts, references.iter().copied());
+    titles.push("matched".to_owned());
+    writer.write_record(titles).expect(INFALLIBLE);
     for key in keys {
         let mut cells = fixed_cells(&Summary::of(key), &facts);
         cells.extend(references.iter().map(|name| cell(key["references"].get(name))));
+        cells.push(as_text(&matched(&key["matched"])));
         writer.write_record(cells).expect(INFALLIBLE);
     }
     String::from_utf8(writer.into_inner().expect(INFALLIBLE)).expect(INFALLIBLE)

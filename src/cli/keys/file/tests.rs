@@ -82,8 +82,10 @@ fn a_mistake_names_its_line() {
 #[test]
 fn a_spreadsheet_neither_runs_nor_rounds_a_cell() {
     let request = json!({ "key": "=1+1;@a", "path": null });
-    let key = json!({ "id": "abcd", "fencing_token": 7, "request": request, "request_id": "007" });
+    let mut key =
+        json!({ "id": "abcd", "fencing_token": 7, "request": request, "request_id": "007" });
+    key["matched"] = json!({ "key": true, "references": [] });
     let text = write_csv_with_results(&json!({ "keys": [key] }));
-    assert_eq!(text.lines().nth(1), Some("abcd,t7,,,,,,,'=1+1;'@a,'007,,,,"));
+    assert_eq!(text.lines().nth(1), Some("abcd,t7,,,,,,,'=1+1;'@a,'007,,,,,key"));
     assert_eq!(rows(&text, Expected::Ids), [row(None, "")]);
 }
