@@ -1,19 +1,22 @@
 #!/usr/bin/env python3
-"""Lists the orders that have two or more keys on one route that may have paid. It changes no key."""
+"""Lists the orders that one caller may have paid twice on one route. It changes no key."""
 
 import argparse
 import sys
 from collections import Counter, defaultdict
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from callers import possibly_equal
 from errors import Refused
 from listing import entries, not_a_list
 from results import as_text, remove_file, write_table
 from words import several
 
 EXIT_REFUSED, EXIT_INCOMPLETE = 1, 4
-COLUMNS = ["route", "order", "time", "result", "key_id", "request"]
+COLUMNS = ["route", "order", "time", "result", "key_id", "request", "caller", "finding"]
+PAID_TWICE, SEVERAL_CALLERS = "may be paid twice", "several callers"
 
 
 class Payment(NamedTuple):
@@ -25,10 +28,22 @@ class Payment(NamedTuple):
     key_id: str
     # The method and the path, which tell a charge from its capture or its refund.
     request: str
+    # Empty without the reference `caller`.
+    caller: str
 
 
 # The route and the order.
 Order = tuple[str, str]
+
+
+@dataclass
+class Findings:
+    # Each caller has orders of its own.
+    orders: int = 0
+    paid_twice: int = 0
+    # The order numbers that several callers have.
+    shared: int = 0
+    rows: list[tuple[str, Order, Payment]] = field(default_factory=list)
 
 
 def may_have_paid(key: dict[str, Any]) -> bool:
@@ -45,7 +60,8 @@ def request_of(key: dict[str, Any]) -> str:
 
 def payment_of(key: dict[str, Any]) -> Payment:
     result = str(key["response"]["status"]) if key["response"] else key["state"]
-    return Payment(key["since"], sys.intern(result), key["id"], sys.intern(request_of(key)))
+    request, caller = sys.intern(request_of(key)), sys.intern(key["references"].get("caller", ""))
+    return Payment(key["since"], sys.intern(result), key["id"], request, caller)
 
 
 def read_orders(path: Path, reference: str) -> tuple[dict[Order, list[Payment]], Counter[str]]:
@@ -64,14 +80,35 @@ def read_orders(path: Path, reference: str) -> tuple[dict[Order, list[Payment]],
     return orders, without_order
 
 
-def paid_twice(orders: dict[Order, list[Payment]]) -> dict[Order, list[Payment]]:
-    found = {}
+def by_caller(payments: list[Payment]) -> list[list[Payment]]:
+    """A key that could be anybody's is in the list of each caller."""
+    # A key that changes while it is listed can appear twice.
+    latest = {payment.key_id: payment for payment in sorted(payments)}
+    own: defaultdict[str, list[Payment]] = defaultdict(list)
+    for payment in latest.values():
+        own[payment.caller].append(payment)
+    return [[it for name in names for it in own[name]] for names in possibly_equal(set(own))]
+
+
+def judge(orders: dict[Order, list[Payment]]) -> Findings:
+    found = Findings()
     for order, payments in orders.items():
-        # A key that changes while it is listed can appear twice.
-        latest = {payment.key_id: payment for payment in sorted(payments)}
-        if len(latest) > 1:
-            found[order] = sorted(latest.values())
+        groups = by_caller(payments)
+        twice = [group for group in groups if len(group) > 1]
+        found.orders += len(groups)
+        found.paid_twice += len(twice)
+        rows = {payment: PAID_TWICE for group in twice for payment in group}
+        if len(groups) > 1:
+            found.shared += 1
+            rows = {payment: SEVERAL_CALLERS for group in groups for payment in group} | rows
+        found.rows += [(finding, order, payment) for payment, finding in rows.items()]
     return found
+
+
+def cells(finding: str, order: Order, payment: Payment) -> list[str]:
+    (route, number), (time, result, key_id, request, caller) = order, payment
+    texts = [as_text(request), as_text(caller)]
+    return [route, as_text(number), time, result, key_id, *texts, finding]
 
 
 def write_list(keys: Path, reference: str, path: Path) -> int:
@@ -82,15 +119,17 @@ def write_list(keys: Path, reference: str, path: Path) -> int:
             "nothing to compare. The route needs `references` and `store_key: always`, and must "
             "not be in shadow mode. If the reference has another name, give it with --reference"
         )
-    found = paid_twice(orders)
-    rows = [
-        [route, as_text(order), it.time, it.result, it.key_id, as_text(it.request)]
-        for (route, order), payments in sorted(found.items())
-        for it in payments
-    ]
-    write_table(path, [COLUMNS, *rows])
-    print(f"Of {several(len(orders), 'order')}, {len(found)} may have been paid twice.")
+    found = judge(orders)
+    write_table(path, [COLUMNS, *(cells(*row) for row in sorted(found.rows))])
+    print(f"Of {several(found.orders, 'order')}, {found.paid_twice} may have been paid twice.")
     print(f"The list is {path}. No key was changed.")
+    if found.shared:
+        print(
+            f"warning: for {several(found.shared, 'order number')}, several callers have this "
+            f"order. The list ends with their other rows, marked {SEVERAL_CALLERS!r}, because a "
+            "changed credential or a second browser looks the same.",
+            file=sys.stderr,
+        )
     for route, count in sorted(without_order.items()):
         print(
             f"warning: the list is incomplete. On the route {route!r}, {several(count, 'key')} "

@@ -94,11 +94,12 @@ class RealKeys(WithGateway):
         self.assertIn("fencing_token", release.stderr)
         self.assertEqual(self.search().files, result.files)
 
-    def test_the_last_column_tells_a_capture_from_its_charge(self) -> None:
+    def test_the_request_tells_a_capture_from_its_charge(self) -> None:
         self.pay("17", 201)
         self.pay("17", 200, path="/charges/ch_1/capture?token=secret")
         rows = self.search().files["twice"]
-        self.assertEqual(list(rows[0]), ["route", "order", "time", "result", "key_id", "request"])
+        columns = ["route", "order", "time", "result", "key_id", "request", "caller", "finding"]
+        self.assertEqual(list(rows[0]), columns)
         requests = {row["result"]: row["request"] for row in rows}
         self.assertEqual(requests, {"201": "'POST /charges", "200": "'POST /charges/ch_1/capture"})
 
@@ -151,6 +152,38 @@ class WrittenKeys(Written):
         self.key("0100", state="in_progress")
         self.key("0200", status=409, earlier_attempt_may_have_run=True)
         self.assertEqual(keys_by_order(self.search()), {"'0100": 2, "'0200": 2})
+
+    def test_only_callers_that_cannot_be_told_apart_have_paid_twice(self) -> None:
+        old, other, new = "#0a0a-00000000000a", "#0a0a-00000000000b", "#1b1b-00000000000c"
+        for callers, twice in (
+            ([old, old], 2),
+            ([old, other], 0),
+            ([old, old, other], 2),
+            ([old, new], 2),
+            ([old, other, ""], 3),
+            ([old, "north"], 2),
+            (["north", "south"], 0),
+            (["north", f"north {old}"], 2),
+            ([f"north {old}", f"north {other}"], 0),
+            ([f"north {old}", f"south {new}"], 0),
+            ([f'"{old}"', f'"{new}"'], 0),
+        ):
+            with self.subTest(callers):
+                self.keys.clear()
+                for caller in callers:
+                    self.key("", status=201, references={"order": "17", "caller": caller})
+                result = self.search()
+                findings = [row["finding"] for row in result.files["twice"]]
+                rest = ["several callers"] * (len(callers) - twice)
+                self.assertEqual(findings, ["may be paid twice"] * twice + rest)
+                has_several = twice < len(callers) or other in callers
+                self.assertEqual("several callers have this order" in result.output, has_several)
+
+    def test_a_caller_stays_text(self) -> None:
+        self.keys.clear()
+        for _ in range(2):
+            self.key("", status=201, references={"order": "17", "caller": '=1;@A1,"\n\u202e'})
+        self.assertEqual(self.search().files["twice"][0]["caller"], "'=1;'@A1,\"  ")
 
     def test_a_request_stays_text_and_is_empty_if_it_is_not_stored(self) -> None:
         self.keys.clear()
