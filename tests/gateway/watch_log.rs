@@ -3,6 +3,11 @@
 use oncegate_testing::{Config, Gateway, Home, Request, Upstream, eventually, get, post};
 use serde_json::Value;
 
+use crate::{
+    find::{SECRET, find},
+    verified_callers::{accounts, by_account},
+};
+
 const REFUSED: &str = "would have refused";
 
 fn watching(upstream: &Upstream) -> Config {
@@ -58,6 +63,40 @@ async fn each_refusal_names_its_method_its_path_and_its_client_but_no_query() {
     }
     assert_eq!(upstream.count(), 6);
     assert!(!gateway.log_text().contains("in-the-query"));
+}
+
+#[tokio::test]
+async fn each_line_names_its_caller_by_the_digest_that_a_reference_has() {
+    let upstream = Upstream::start();
+    let config = Config::to(upstream.address).top(SECRET);
+    let config = config.rules("store_key: always, references: { caller: scope }");
+    let (protecting, _home) = Gateway::start(&config).await;
+    protecting.ask(&post("stored")).await;
+    let digest = &find(&protecting, "stored").await.1["keys"][0]["references"]["caller"];
+    let (gateway, _home) = Gateway::start(&watching(&upstream).top(SECRET)).await;
+    use_key(&gateway, &post("used")).await;
+
+    for (request, _, value) in refused_at("/v1/charges/search") {
+        let line = line_of(&gateway, &request).await;
+
+        assert_eq!(line["caller"].is_string(), value != "without_scope", "{line}");
+        assert!(line["caller"].is_null() || line["caller"] == *digest, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_line_never_has_the_text_of_a_claim() {
+    let (upstream, accounts) = (Upstream::start(), accounts());
+    let config =
+        by_account(&upstream, &accounts).rules("mode: watch, references: { caller: scope }");
+    let (gateway, _home) = Gateway::start(&config.top(SECRET)).await;
+    use_key(&gateway, &post("used").caller("northwind-1")).await;
+
+    gateway.ask(&post("used").caller("northwind-2")).await;
+
+    let line = gateway.logged("a duplicate ran that protection would have stopped").await;
+    assert!(line["caller"].as_str().unwrap().starts_with('#'), "{line}");
+    assert!(!gateway.log_text().contains("northwind"));
 }
 
 #[tokio::test]

@@ -21,7 +21,10 @@ use oncegate_tower::{
 
 pub(crate) use self::router::Router;
 use self::{router::refusal, shadow::ShadowRouter};
-use super::{Route, watch::Logged};
+use super::{
+    Route,
+    watch::{Logged, Watched},
+};
 
 /// The routes of a gateway. The first one that matches a request takes it.
 #[derive(Debug)]
@@ -131,7 +134,8 @@ impl Routes {
     ) -> bool {
         let index = self.shadow.as_ref().and_then(|shadow| shadow.refusing(&self.all, request));
         let watched = index.and_then(|index| self.all[index].watched.as_ref());
-        watched.inspect(|it| it.would_refuse("path", &Logged::of(request, id, client()))).is_some()
+        let note = |it: &Watched| it.would_refuse("path", &Logged::of(it, request, id, client()));
+        watched.inspect(|it| note(it)).is_some()
     }
 
     /// Counts and logs a request if a keyed route would protect it under another host.
