@@ -50,9 +50,9 @@ test("an order is found without its caller, and is never missed in silence", asy
   assert.deepEqual(await names("#rows"), ["fourth", "third", "second", "first"]);
 
   await search(page, "1234");
-  await page.getByRole("heading", { name: "3 payments for “1234”", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "2 payments for “1234”", exact: true }).waitFor();
   await page.getByText(/^2 payments with order 1234 got no error.* paid twice/).waitFor();
-  assert.deepEqual(await names("#matches"), ["fourth", "second", "first"]);
+  assert.deepEqual([await names("#matches"), await names("#apart")], [["second", "first"], ["fourth"]]);
   assert.deepEqual(await findings(page), []);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 
@@ -96,7 +96,7 @@ test("other orders with the same amount get no warning, and a decision outdates 
   assert.equal(await page.locator("#counts").getByText("equal request").count(), 0);
 
   await search(page, "1999");
-  await page.getByRole("heading", { name: "3 payments for “1999”", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "1 payment for “1999”", exact: true }).waitFor();
   assert.equal(await page.locator(".twice").textContent(), "");
 
   await gateway.pay("fourth", { "X-Order": "8", "X-Test": "cut" });

@@ -6,10 +6,10 @@ import { copied, element } from "./dom.js";
 /** @typedef {{ references: Record<string, string> }} Key */
 
 /**
- * The order comes first, and then the amount.
+ * The order comes first, and then the amount and the caller.
  * @param {string} name
  */
-const rank = (name) => [/^order$/, /amount|total|price/i, /currency/i, /^/].findIndex((it) => it.test(name));
+const rank = (name) => [/^order$/, /amount|total|price/i, /currency/i, /^caller$/, /^/].findIndex((it) => it.test(name));
 
 /**
  * The references in one line, for a row of a list.

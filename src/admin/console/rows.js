@@ -4,6 +4,7 @@
 import { element, list } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age, moment } from "./time.js";
+import { returned } from "./watched.js";
 import { awaitsRetry, badgeOf, cause, nameOf, requestOf, retriesGet } from "./words.js";
 
 /**
@@ -16,21 +17,47 @@ import { awaitsRetry, badgeOf, cause, nameOf, requestOf, retriesGet } from "./wo
  * @property {string | null} cause
  * @property {string | null} awaits_retry_until
  * @property {number} waiters
+ * @property {string | null} [decided_by]
+ * @property {{ key: boolean, references: string[], counts: boolean }} [matched] only in a search
+ * @property {string} [gone_at] when the page noticed that a key of a search is no longer stored
+ * @property {import("./watched.js").Watched} [watched]
  * @property {{ key: string | null, path: string | null, keyless?: boolean }} request
  * @property {Record<string, string>} references
  * @property {(import("./words.js").Stored & { erased: boolean }) | null} response
  */
 
-const TITLES = ["Time (UTC)", "References", "Key", "Route", "The client gets"];
+const TITLES = ["Time (UTC)", "References", "Key", "Route", "Present state"];
 
 /** By the first digit of a status. Some APIs decline a payment with a 200, so that isn't a success. */
-const CLASSES = ["", "", "no error", "redirect", "refused by the API", "failure, but it may have run"];
+const CLASSES = ["", "", "no error from the API", "redirect, which can also follow a refusal", "refused by the API", "failure, but it may have run"];
+
+/** The `data-state` of a badge, by the first digit of a status. */
+const LOOKS = ["", "", "succeeded", "completed", "declined", "failed"];
 
 /**
  * When the payment began. A completed key only knows when it ended.
  * @param {Key} key
  */
 export const timeOf = (key) => key.begun_at ?? key.since;
+
+/**
+ * What happened at that time. An operator or the probe can store a response long after the payment.
+ * @param {Key} key
+ */
+function meaningOfTime({ begun_at: begun, decided_by: operator, watched }) {
+  if (begun) return "request began";
+  if (watched) return "request ended";
+  return operator ? `resolved by ${operator}` : "response stored";
+}
+
+/**
+ * Names the values that equal the text of a search.
+ * @param {Key} key
+ */
+function matchedIn({ matched }) {
+  const names = matched && [...(matched.key ? ["the key"] : []), ...matched.references];
+  return names && element("small.matched", {}, `matched: ${names.join(", ")}`);
+}
 
 /**
  * The table around the rows in `body`.
@@ -53,7 +80,7 @@ export function showRows(body, keys, open) {
   list(body, keys, {
     id: (/** @type {Key} */ key) => key.id,
     version: (/** @type {Key} */ key) =>
-      [key.state, key.since, key.waiters, key.awaits_retry_until, key.response?.erased].join(),
+      [key.state, key.since, key.waiters, key.awaits_retry_until, key.response?.erased, JSON.stringify(key.matched)].join(),
     create: (/** @type {Key} */ key) => row(key, open),
   });
 }
@@ -64,6 +91,7 @@ export function showRows(body, keys, open) {
  */
 function row(key, open) {
   const time = timeOf(key);
+  const when = element("time", { datetime: time }, moment(time).replace(" UTC", ""));
   const name = element(
     "button.link",
     { type: "button", "data-action": "show", click: () => open(key.id) },
@@ -72,8 +100,8 @@ function row(key, open) {
   return element(
     "tr",
     {},
-    element("td.when", {}, element("time", { datetime: time }, moment(time).replace(" UTC", ""))),
-    element("td.about", {}, referencesInLine(key)),
+    element("td.when", {}, when, " ", element("small", {}, meaningOfTime(key))),
+    element("td.about", {}, referencesInLine(key), matchedIn(key)),
     element("td.name", {}, name, key.request.keyless && element("small", {}, "without a key")),
     element("td.route", { title: requestOf(key) }, key.route),
     element("td.result", {}, result(key)),
@@ -83,16 +111,18 @@ function row(key, open) {
 /** @param {Key} key */
 function result(key) {
   const { state, since, waiters, response } = key;
-  const [look, name] = badgeOf(key);
+  const [ownLook, name] = badgeOf(key);
+  const look = response && !key.watched ? { "data-state": LOOKS[Math.floor(response.status / 100)] } : ownLook;
   const cell = (/** @type {unknown} */ badge, /** @type {unknown[]} */ ...note) => [
     element("span.badge", look, badge),
     element("span.note", {}, " ", note),
   ];
-  if (state === "unknown") return cell(awaitsRetry(key) ? name : "outcome-unknown", cause(key.cause));
-  if (state === "absent") return cell("a new run", "released, or expired");
+  if (state === "unknown") return cell(awaitsRetry(key) ? name : "may have run", cause(key.cause));
+  if (key.gone_at) return cell("not stored", `since ${moment(key.gone_at)} at the latest. It was released or has expired, so a retry runs again.`);
+  if (key.watched) return cell("a new run", `in shadow mode, ${returned(key.watched)}`);
   if (!response) return cell(name, "for ", age(since), waiters > 0 && `, ${waiters} waiting`);
   const { status, erased, replayable } = response;
-  if (erased || !replayable) return cell(retriesGet(response), `its ${status} was ${erased ? "erased" : "not kept"}`);
-  if (status === 201) return cell(status);
-  return cell(status, CLASSES[Math.floor(status / 100)]);
+  const meaning = status === 201 ? "success" : CLASSES[Math.floor(status / 100)];
+  if (replayable && !erased) return cell(status, meaning);
+  return cell(status, `${meaning}. The response was ${erased ? "erased" : "not kept"}, so retries get ${retriesGet(response)}.`);
 }
