@@ -360,7 +360,7 @@ test("the demo with traffic fills the page", async () => {
   const demo = await Gateway.demo();
   const page = await open(demo);
   await page.getByText(/payments? may have run/).waitFor();
-  await page.locator("#rows tr", { hasText: /amount \d+.*order-\d+.*201\s*$/ }).first().waitFor();
+  await page.locator("#rows tr", { hasText: /amount \d+.*order-\d+.*201 success$/ }).first().waitFor();
   await page.getByText("executed").first().waitFor();
   await page.getByText("replayed").first().waitFor();
 });

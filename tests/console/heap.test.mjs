@@ -6,6 +6,7 @@ import { test } from "node:test";
 
 import { findings, open } from "./browser.mjs";
 import { Gateway } from "./gateway.mjs";
+import { NARROW, cutOff } from "./person.mjs";
 import { startUpstream } from "./upstream.mjs";
 
 test("the status line shows how full a store is, if its capacity is known", async () => {
@@ -13,14 +14,15 @@ test("the status line shows how full a store is, if its capacity is known", asyn
   const zookeeper = `{ servers: ["${process.env.ONCEGATE_TEST_ZK}"], root: /heap, heap: 64MiB }`;
   const ledger = `{ kind: zookeeper, zookeeper: ${zookeeper} }`;
   const gateway = await Gateway.start({ upstream: upstream.address, ledger });
-  const page = await open(gateway, { viewport: { width: 360, height: 740 } });
+  const page = await open(gateway, { viewport: NARROW });
   await page.getByText("0 % full", { exact: true }).waitFor();
 
   const json = { ...(await gateway.ask("status")), store_used_percent: 100 };
   await page.route(/v1\/status/, (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json }));
   const full = page.getByText("100 % full, refuses new keys");
   await full.waitFor();
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
+  await page.locator("#ledger .lease").first().waitFor();
+  assert.deepEqual(await cutOff(page), []);
   assert.deepEqual(await findings(page), []);
 
   json.store_used_percent = null;

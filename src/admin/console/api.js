@@ -1,6 +1,6 @@
 // Calls the API. Asks for a token if the gateway needs it, and reconnects if the gateway is away.
 
-import { element, fill, find } from "./dom.js";
+import { askForToken } from "./token.js";
 
 /** The gateway refused a request, and said why. */
 export class Refused extends Error {
@@ -12,6 +12,13 @@ export class Refused extends Error {
 
 /** There was no answer. The gateway may have carried out the request or not. */
 export class Unreachable extends Error {}
+
+/**
+ * Whether a request that has failed may have been carried out. A proxy in front of the gateway turns a
+ * lost reply into a 5xx, and a reply can break off after its status.
+ */
+export const mayHaveHappened = (error) =>
+  !(error instanceof Refused) || error.status >= 500 || (error.status >= 200 && error.status < 400);
 
 /** Milliseconds until a gateway that doesn't answer counts as away. */
 const TIMEOUT = 15_000;
@@ -32,22 +39,29 @@ let asking = null;
 let reconnecting = null;
 let report = () => {};
 
-/** Passes what happens to the connection to `listener`: `lost`, `starting` or `back`. */
+/** Passes what happens to the connection to `listener`: `lost`, `starting`, `refused`, `locked` or `back`. */
 export function onConnection(listener) {
   report = listener;
 }
 
 /** Reads from the API. Waits as long as the gateway is away. */
 export async function get(path) {
-  for (;;) {
+  for (let isRepeated = false; ; isRepeated = true) {
     try {
       return await request(path);
     } catch (error) {
       if (!isAway(error)) throw error;
       await (reconnecting ??= reconnect().finally(() => (reconnecting = null)));
+      // The gateway can respond to everything but this request.
+      if (isRepeated) await pause();
     }
   }
 }
+
+/** Reads from the API, and fails if the gateway is away. */
+export const getOnce = (path) => request(path);
+
+const pause = () => new Promise((resolve) => setTimeout(resolve, RETRY));
 
 /**
  * Reads up to `limit` keys. A page can be short, even empty, although more keys follow. Keys that fit
@@ -117,9 +131,13 @@ async function authorized(path, body, signal) {
       throw new Refused({ status: 401, code: "signed-out", detail });
     }
     if (response.status !== 401) return response;
-    if (token === sent)
-      await (asking ??= askForToken(sent !== null).finally(() => (asking = null)));
+    if (token === sent) await (asking ??= signIn().finally(() => (asking = null)));
   }
+}
+
+async function signIn() {
+  report("locked");
+  token = await askForToken(token !== null);
 }
 
 function send(path, body, sent, signal) {
@@ -148,54 +166,9 @@ async function reconnect() {
       report("back", await request("status"));
       return;
     } catch (error) {
-      if (!isAway(error)) return;
-      if (isStarting(error)) report("starting");
-      await new Promise((resolve) => setTimeout(resolve, RETRY));
+      if (!isAway(error)) return report("refused", error);
+      report(isStarting(error) ? "starting" : "lost");
+      await pause();
     }
   }
-}
-
-function askForToken(isWrong) {
-  const dialog = find("token");
-  const input = element("input", {
-    type: "password",
-    id: "token-value",
-    autocomplete: "off",
-    required: true,
-  });
-  return new Promise((resolve) => {
-    const submit = (event) => {
-      event.preventDefault();
-      token = input.value.trim();
-      input.value = "";
-      dialog.close();
-      resolve();
-    };
-    fill(
-      dialog,
-      element(
-        "form",
-        { submit },
-        element("h2", { id: "token-title" }, "This gateway needs a token"),
-        element(
-          "p",
-          {},
-          "It is your token in ",
-          element("code", {}, "admin.operators"),
-          ", or ",
-          element("code", {}, "admin.token"),
-          ". This page keeps it in memory only.",
-        ),
-        element("label", { for: "token-value" }, "Admin token"),
-        input,
-        isWrong &&
-          element("p.problem", { role: "alert" }, "The gateway did not accept this token."),
-        element("div.actions", {}, element("button.primary", {}, "Open the console")),
-      ),
-    );
-    // The page is empty without the token, so Escape leads nowhere.
-    dialog.oncancel = (event) => event.preventDefault();
-    if (!dialog.open) dialog.showModal();
-    input.focus();
-  });
 }

@@ -1,7 +1,7 @@
 // Lists the unknown keys that need no person, because their next retry is safe to send.
 // @ts-check
 
-import { element, find, list, write } from "./dom.js";
+import { element, find, firstAndInUse, list, write } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age, day } from "./time.js";
 import { cause, nameOf, requestOf, several } from "./words.js";
@@ -30,7 +30,7 @@ const MAX_SHOWN = 10;
 export function showAwaiting(keys, count, open) {
   find("awaiting")?.toggleAttribute("hidden", count === 0);
   write(find("awaiting-title"), `${several(count, "key awaits", "keys await")} a retry`);
-  const shown = keys.slice(0, MAX_SHOWN);
+  const shown = firstAndInUse(find("awaiting-keys"), keys, MAX_SHOWN);
   const rest = count - shown.length;
   write(find("awaiting-rest"), rest > 0 ? `${rest.toLocaleString("en")} more not shown.` : "");
   list(find("awaiting-keys"), shown, {

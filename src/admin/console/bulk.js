@@ -1,11 +1,10 @@
 // Decides about many keys with one reason, and shows the result of each.
 
-import { Refused, get, post } from "./api.js";
-import { element, fill, find } from "./dom.js";
+import { Row } from "./batch.js";
+import { element, fill, find, write } from "./dom.js";
+import { keepDraft } from "./drafts.js";
 import {
   beforeRelease,
-  bodyToStore,
-  checkJson,
   command,
   confirmation,
   consequence,
@@ -14,9 +13,9 @@ import {
   statusField,
   warningIfEarly,
 } from "./fields.js";
-import { hasProbe } from "./gateway.js";
-import { referencesInLine } from "./references.js";
-import { admin, capital, cause, hasFound, nameOf, quoted, requestOf, several } from "./words.js";
+import { pointAt } from "./focus.js";
+import { openDialog } from "./history.js";
+import { admin, quoted, several } from "./words.js";
 
 const dialog = find("bulk");
 
@@ -29,6 +28,7 @@ const ACTIONS = {
     title: (count) => `These ${several(count, "payment")} ran`,
     button: (count) => `Store ${several(count, "response")}`,
     result: (count) => `Stored ${several(count, "response")}.`,
+    doubt: "may be stored",
     fields: (status) => [
       consequence(
         "Each retry gets the response that you write here. The payments do not run again.",
@@ -44,6 +44,7 @@ const ACTIONS = {
     title: (count) => `These ${several(count, "payment")} did not run`,
     button: (count) => `Release ${several(count, "key")}`,
     result: (count) => `Released ${several(count, "key")}.`,
+    doubt: "may be released",
     fields: () => [
       consequence(
         "The next retry of each runs the payment.",
@@ -58,125 +59,122 @@ const ACTIONS = {
   },
 };
 
-/** Opens the form for a decision about `keys`. `done` gets the id of each key that was decided. */
-export function start(action, keys, done) {
-  const texts = ACTIONS[action];
-  const status = statusField();
-  const rows = keys.map((key) => new Row(key, action));
-  const signed = reasonAndName();
-  const progress = element("progress", { max: keys.length, value: 0, "aria-label": "Progress" });
-  const result = element("p", { role: "status" });
-  const kind = action === "release" ? "button.danger" : "button.primary";
-  const button = element(kind, {}, texts.button(keys.length));
-  const close = element("button", { type: "button", click: () => dialog.close() }, "Cancel");
-  progress.hidden = true;
+/** The keys that need another look come first in the result. */
+const ORDER = ["open", "settled", "refused", "unsent", "decided"];
 
-  const decideAll = async (event) => {
+/** Opens the form for a decision about `keys`. `done` gets the id of each key that was decided, and that key. */
+export function start(action, keys, done) {
+  const { form } = new Batch(action, keys, done);
+  fill(dialog, form);
+  openDialog(dialog);
+}
+
+class Batch {
+  #texts;
+  #rows;
+  /** Afterwards the result is shown, and late replies still change it. */
+  #isRunning = false;
+  #wasStopped = false;
+  #status = statusField();
+  #signed = reasonAndName();
+  #list = element("ul.batch", { tabindex: 0, "aria-label": "Keys" });
+  #progress = element("progress", { value: 0, "aria-label": "Progress", hidden: true });
+  #result = element("p.outcome", { role: "status" });
+  #button;
+  #close = element("button", { type: "button", click: () => this.#stopOrClose() }, "Cancel");
+
+  constructor(action, keys, done) {
+    const texts = ACTIONS[action];
+    const changed = ({ key, outcome }) => {
+      if (outcome === "decided" || outcome === "settled") done(key.id, key);
+      if (!this.#isRunning) write(this.#result, this.#summary());
+    };
+    this.#texts = texts;
+    this.#rows = keys.map((key) => new Row(key, action, changed));
+    this.#progress.max = keys.length;
+    this.#button = element(action === "release" ? "button.danger" : "button.primary", {}, texts.button(keys.length));
+    const text = `oncegate keys ${action} --admin ${quoted(admin())} ${texts.option} --reason …`;
+    this.form = element(
+      "form",
+      { submit: (event) => this.#run(event) },
+      element("h2", { id: "bulk-title" }, texts.title(keys.length)),
+      texts.fields(this.#status),
+      warningIfEarly(keys),
+      fill(this.#list, this.#rows.map(({ item }) => item)),
+      this.#signed.fields,
+      this.#progress,
+      this.#result,
+      element("div.actions", {}, this.#button, this.#close),
+      command(element("code", {}, text), element("p.note", {}, texts.file)),
+    );
+    keepDraft(this.form, action, keys);
+    for (const row of this.#rows) row.checkBody();
+  }
+
+  async #run(event) {
     event.preventDefault();
-    const decision = signed.read();
-    for (const input of form.querySelectorAll("input, textarea")) input.disabled = true;
-    button.hidden = true;
-    progress.hidden = false;
-    close.textContent = "Stop";
-    let decided = 0;
-    const waiting = [...rows];
-    const isStopped = () => !form.isConnected || !dialog.open;
+    this.#isRunning = true;
+    const isStopped = () => this.#wasStopped || !dialog.open;
+    const decision = { fields: this.#signed.read(), status: Number(this.#status.value), isStopped };
+    for (const input of this.form.querySelectorAll("input, textarea")) input.disabled = true;
+    this.#button.hidden = true;
+    this.#progress.hidden = false;
+    write(this.#close, "Stop");
+    // A second press of Enter must not stop the work, so the button doesn't get the focus.
+    this.#result.tabIndex = -1;
+    write(this.#result, `0 of ${this.#rows.length}`);
+    pointAt(this.#close, this.#result);
+    // Escape and Back stop the work, too, and the person must see how far it came.
+    dialog.onclose = () => {
+      openDialog(dialog);
+      this.#stopOrClose();
+    };
+    const waiting = [...this.#rows];
     const decideNext = async () => {
       while (waiting.length && !isStopped()) {
-        const row = waiting.shift();
-        if (await row.decide(decision, Number(status.value))) {
-          decided += 1;
-          done(row.key.id);
-        }
-        progress.value += 1;
-        result.textContent = `${progress.value} of ${keys.length}`;
+        await waiting.shift().decide(decision);
+        this.#progress.value += 1;
+        if (this.#isRunning) write(this.#result, `${this.#progress.value} of ${this.#rows.length}`);
       }
     };
     await Promise.all(Array.from({ length: MAX_AT_ONCE }, decideNext));
-    if (isStopped()) return;
-    const refused = keys.length - decided;
-    const rest = refused ? ` ${refused} did not change: see the reasons above.` : "";
-    result.textContent = texts.result(decided) + rest;
-    close.textContent = "Close";
-    close.focus();
-  };
-
-  const text = `oncegate keys ${action} --admin ${quoted(admin())} ${texts.option} --reason …`;
-  const form = element(
-    "form",
-    { submit: decideAll },
-    element("h2", { id: "bulk-title" }, texts.title(keys.length)),
-    texts.fields(status),
-    warningIfEarly(keys),
-    element(
-      "ul.batch",
-      {},
-      rows.map((row) => row.item),
-    ),
-    signed.fields,
-    progress,
-    result,
-    element("div.actions", {}, button, close),
-    command(element("code", {}, text), element("p.note", {}, texts.file)),
-  );
-  fill(dialog, form);
-  dialog.showModal();
-}
-
-/** The key as it is now. The payment can have appeared at the API since the gateway asked. */
-async function askedAgain({ id, route }) {
-  try {
-    if (hasProbe(route)) return await post(`keys/${id}/ask`, {});
-  } catch (error) {
-    // The question needs the credentials of the caller, or a reference that the request lacked.
-    if (!(error instanceof Refused) || error.code !== "cannot-ask") throw error;
-  }
-  return get(`keys/${id}`);
-}
-
-/** A key in the form, and later what happened to it. */
-class Row {
-  constructor(key, action) {
-    Object.assign(this, { key, action });
-    this.state = element("span.result", {}, cause(key.cause));
-    const name = nameOf(key);
-    this.body = element("textarea", {
-      rows: 1,
-      spellcheck: "false",
-      placeholder: 'Body, like {"id": "ch_3"}',
-      "aria-label": `Body of the response for ${name}`,
-      input: () => checkJson(this.body),
-    });
-    const about = [` ${requestOf(key)}`, referencesInLine(key)];
-    const title = element("span", {}, element("code", {}, name), about);
-    this.item = element("li", {}, title, this.state, action === "resolve" && this.body);
-  }
-
-  async decide(decision, status) {
-    const { id, fencing_token } = this.key;
-    const body = bodyToStore(this.body.value.trim(), status);
-    const headers = body ? [["Content-Type", "application/json"]] : [];
-    const answer = this.action === "resolve" ? { status, headers, body } : {};
-    try {
-      if (this.action === "release" && hasFound(await askedAgain(this.key))) {
-        throw new Error("the API knows this payment by now; look at the key again");
-      }
-      await post(`keys/${id}/${this.action}`, { ...decision, fencing_token, ...answer });
-    } catch (error) {
-      // With `release_after`, the question itself can free the key.
-      if (this.action === "release" && error.code === "key-absent") {
-        this.#show("good", "Already free");
-        return true;
-      }
-      this.#show("bad", `${capital(error.message)}.`);
-      return false;
+    if (this.#isRunning && dialog.open) this.#end();
+    for (const row of this.#rows) {
+      if (row.outcome === "open" && this.form.isConnected && dialog.open) await row.lookAgain();
     }
-    this.#show("good", this.action === "release" ? "Released" : "Stored");
-    return true;
   }
 
-  #show(mood, text) {
-    this.item.dataset.mood = mood;
-    this.state.textContent = text;
+  #stopOrClose() {
+    if (!this.#isRunning) return dialog.close();
+    this.#wasStopped = true;
+    this.#end();
+  }
+
+  #end() {
+    this.#isRunning = false;
+    dialog.onclose = null;
+    for (const row of this.#rows) row.showUnsent();
+    const sorted = this.#rows.toSorted((a, b) => ORDER.indexOf(a.outcome) - ORDER.indexOf(b.outcome));
+    fill(this.#list, sorted.map(({ item }) => item));
+    this.#list.scrollTop = 0;
+    // The result stands right below its keys.
+    this.#signed.fields.hidden = this.#progress.hidden = true;
+    write(this.#result, this.#summary());
+    write(this.#close, "Close");
+    pointAt(this.#result, this.#close);
+  }
+
+  #summary() {
+    const count = (wanted) => this.#rows.filter(({ outcome }) => outcome === wanted).length;
+    const [open, settled, refused, unsent] = ORDER.map(count);
+    const sentences = [
+      this.#wasStopped && "Stopped.",
+      this.#texts.result(count("decided")),
+      open && `${open} ${this.#texts.doubt}: see above.`,
+      settled && `${several(settled, "key has", "keys have")} a stored response that may not be yours.`,
+      refused && `${refused} did not change: see the reasons above.`,
+      unsent && `${several(unsent, "was", "were")} not sent.`,
+    ];
+    return sentences.filter(Boolean).join(" ");
   }
 }

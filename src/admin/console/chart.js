@@ -1,7 +1,7 @@
 // One chart with its legend, which shows the values at the pointer.
 // @ts-check
 
-import { element, fill, write } from "./dom.js";
+import { element, list, write } from "./dom.js";
 import { Plot } from "./plot.js";
 import { clock } from "./time.js";
 
@@ -48,7 +48,6 @@ export class Chart {
 
   #options;
   #plot;
-  #names = "";
   /** @type {Sample[]} */
   #samples = [];
   /** @type {Series[]} */
@@ -86,9 +85,7 @@ export class Chart {
     const { title, empty, series } = this.#options;
     this.#samples = samples;
     this.#shown = series(samples);
-    const names = this.#shown.map(({ name }) => name).join();
-    if (names !== this.#names) fill(this.#legend, this.#shown.map(entry));
-    this.#names = names;
+    list(this.#legend, this.#shown, { id: (/** @type {Series} */ it) => it.name, version: () => "", create: entry });
     const isEmpty = !this.#shown.some(({ values }) => values.some(Boolean));
     this.#area.dataset.empty = isEmpty ? empty : "";
     const texts = this.#shown.map(({ name, total }) => `${name} ${total}`);

@@ -3,6 +3,7 @@
 
 import { copied, element, fill } from "./dom.js";
 import { confirmation, consequence } from "./fields.js";
+import { enter } from "./focus.js";
 import { Form } from "./forms.js";
 import { referencesToCopy } from "./references.js";
 import { moment } from "./time.js";
@@ -11,7 +12,7 @@ import { moment } from "./time.js";
  * @typedef {{ status: number, order?: boolean }} Stored
  * @typedef {{ attempt: number, fencing_token: number, response: Stored, request_id: string }} Attempt
  * @typedef {Attempt & Pick<import("./rows.js").Key, "request" | "references" | "since">} Key
- * @typedef {{ done: Function, changed: Function, keepForm: Function }} End see `Form`
+ * @typedef {{ done: Function, changed: Function, keepForm: Function, sent: Function, refused: Function }} End see `Form`
  */
 
 const LOOK_UP =
@@ -88,7 +89,7 @@ export function releaseOfCompleted(key, end) {
   const place = element("div.for-decider");
   const showForm = () => {
     fill(place, form(key, end, texts));
-    place.querySelector("input").focus();
+    enter(place);
   };
   const properties = { type: "button", click: showForm };
   fill(place, element("button.release", properties, "Release it…"));

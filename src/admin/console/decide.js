@@ -1,8 +1,9 @@
 // Helps to decide about a key whose outcome is unknown: where to look, what to choose, and what came of it.
 
-import { post } from "./api.js";
-import { copied, element, fill, table } from "./dom.js";
+import { mayHaveHappened, post } from "./api.js";
+import { copied, element, fill, table, write } from "./dom.js";
 import { warningIfEarly } from "./fields.js";
+import { enter, whileBusy } from "./focus.js";
 import * as forms from "./forms.js";
 import { hasProbe } from "./gateway.js";
 import { referencesToCopy } from "./references.js";
@@ -15,12 +16,14 @@ import { STATES, awaitsRetry, capital, found, nameOf, retriesGet } from "./words
  */
 export function decision(key, action, end) {
   const form = element("div.for-decider");
+  // On a small screen, the warning must come into view with the form.
+  const place = element("div", {}, warningIfEarly([key]), form);
   const choose = (chosen) => {
     for (const button of choices.children) {
       button.setAttribute("aria-expanded", String(button.value === chosen));
     }
     fill(form, forms[chosen](key, end));
-    form.querySelector("textarea[placeholder], input").focus();
+    enter(place);
   };
   const choice = (value, title, text) => {
     const properties = {
@@ -41,7 +44,7 @@ export function decision(key, action, end) {
   if (action) queueMicrotask(() => choose(action));
   const note = element("p.note.for-viewer", {}, "You are a viewer. Only a decider can decide.");
   const question = element("h3", {}, "Did the payment run?");
-  const parts = [question, evidence(key, end), note, choices, form];
+  const parts = [question, evidence(key, end), note, choices, place];
   if (!awaitsRetry(key)) return parts;
   return element("details.for-decider", {}, element("summary", {}, "Decide anyway"), parts);
 }
@@ -53,39 +56,36 @@ function evidence(key, end) {
     element("div", {}, element("dt", {}, name), element("dd", {}, value));
   const references = referencesToCopy(key);
   const name = request.key && copied(request.key);
-  return [
-    element(
-      "dl.evidence",
-      {},
-      row("Search the API for", references || name || "the caller, the amount and the time"),
-      references && name && row("or the key", name),
-      row("or the X-Request-Id", copied(id)),
-      begun && row("Sent", moment(begun)),
-      row("The API says", answerOfApi(key, end)),
-    ),
-    warningIfEarly([key]),
-  ];
+  return element(
+    "dl.evidence",
+    {},
+    row("Search the API for", references || name || "the caller, the amount and the time"),
+    references && name && row("or the key", name),
+    row("or the X-Request-Id", copied(id)),
+    begun && row("Sent", moment(begun)),
+    row("The API says", answerOfApi(key, end)),
+  );
 }
 
 /** What the API has answered to the gateway, and a button to ask it again. */
 function answerOfApi(key, end) {
   const problem = element("span.problem", { role: "alert" });
   const ask = async () => {
-    button.disabled = true;
     problem.textContent = "";
     try {
       const now = await post(`keys/${key.id}/ask`, {});
       if (now.state !== "unknown") return void end.changed(now);
       key.probe = now.probe;
-      for (const shown of document.querySelectorAll(".found")) shown.textContent = found(key);
+      for (const shown of document.querySelectorAll(".found")) write(shown, found(key));
     } catch (error) {
       // With `release_after`, the question itself can free the key.
       if (error.code === "key-absent") return void end.changed();
-      problem.textContent = ` ${capital(error.message)}.`;
+      const doubt = mayHaveHappened(error) ? " It may have asked the API anyway." : "";
+      problem.textContent = ` ${capital(error.message)}.${doubt}`;
     }
-    button.disabled = false;
   };
-  const button = element("button.copy.for-decider", { type: "button", click: ask }, "Ask it now");
+  const click = () => whileBusy(button, ask);
+  const button = element("button.copy.for-decider", { type: "button", click }, "Ask it now");
   const text = element("span.found", { role: "status" }, found(key));
   return [text, hasProbe(key.route) && !key.request.keyless && button, problem];
 }
@@ -115,16 +115,16 @@ export function decided(key, { wasCompleted, next, show, close }) {
 }
 
 const NOW = {
-  unknown: "Another attempt has begun since. Its outcome is unknown, too. Nothing was decided.",
-  in_progress: "Another attempt is running. Nothing was decided.",
+  unknown: "Another attempt has begun since. Its outcome is unknown, too.",
+  in_progress: "Another attempt is running.",
   completed: "Its response is stored now, so there is nothing left to decide.",
   absent: "It is free now: the next retry runs the payment.",
 };
 
 /** What differs for a key that was completed when the person looked. */
 const NOW_AFTER_COMPLETED = {
-  unknown: "Another attempt has begun since, and its outcome is unknown. Nothing was decided.",
-  completed: "Another attempt has stored its response since. Nothing was decided.",
+  unknown: "Another attempt has begun since, and its outcome is unknown.",
+  completed: "Another attempt has stored its response since.",
   absent: "It is free now: the next retry runs again.",
 };
 
@@ -132,8 +132,10 @@ const NOW_AFTER_COMPLETED = {
 export const isDecidable = ({ state, response }) =>
   state === "unknown" || Boolean(response?.releasable || response?.releasable_by_id);
 
-/** Says what has changed since the person looked at a key. */
-export function changes(before, after, goOn) {
+const UNCONFIRMED = "Your decision may have caused this, but the gateway has not confirmed it.";
+
+/** Says what has changed since the person looked at a key. `isUnconfirmed` is whether they may have decided. */
+export function changes(before, after, goOn, isUnconfirmed) {
   const rows = [
     ["State", STATES[before.state], STATES[after.state]],
     ["Attempt", before.attempt, after.attempt],
@@ -141,12 +143,14 @@ export function changes(before, after, goOn) {
     ["Response", before.response?.status, after.response?.status],
   ].filter(([, was, is]) => was !== is && (is ?? was) !== undefined);
   const news = before.state === "completed" ? { ...NOW, ...NOW_AFTER_COMPLETED } : NOW;
+  const isSettled = after.state === "absent" || (after.state === "completed" && before.state !== "completed");
+  const own = isUnconfirmed ? UNCONFIRMED : !isSettled && "Nothing was decided.";
   const text = isDecidable(after) ? "Look again and decide" : "Close";
   return element(
     "div.changed",
     { role: "alert" },
     element("h3", {}, "This key has changed while you looked at it"),
-    element("p", {}, news[after.state]),
+    element("p", {}, news[after.state], own && ` ${own}`),
     table(["What", "When you looked", "Now"], rows),
     element("div.actions", {}, element("button.primary", { type: "button", click: goOn }, text)),
   );

@@ -1,5 +1,7 @@
 // Builds elements. Strings always become text, never HTML, because keys and paths come from clients.
 
+import { adopt, adoptChildren, arrange, isInUse, listen, rewrite } from "./update.js";
+
 /**
  * Creates an element. `tag` can name classes, like `p.note`. Functions become event listeners, other
  * properties become attributes; those that are null or false are left out.
@@ -9,7 +11,7 @@ export function element(tag, properties = {}, ...children) {
   const created = document.createElement(name);
   if (classes.length) created.className = classes.join(" ");
   for (const [property, value] of Object.entries(properties)) {
-    if (typeof value === "function") created.addEventListener(property, value);
+    if (typeof value === "function") listen(created, property, value);
     else if (value !== null && value !== undefined && value !== false) {
       created.setAttribute(property, value === true ? "" : value);
     }
@@ -20,20 +22,31 @@ export function element(tag, properties = {}, ...children) {
 
 export const find = (id) => document.getElementById(id);
 
-/** Replaces what an element contains. */
+/** Replaces what an element contains. What a refresh shows again needs `update` instead. */
 export function fill(parent, ...children) {
   parent.replaceChildren(...present(children));
   return parent;
 }
 
-/** Changes a text only if it differs, so that screen readers don't read it again. */
+/**
+ * Shows a new version of what an element contains, and keeps the focus and the selected text. The page
+ * keeps its old nodes where it can, so don't hold on to one of `children`.
+ */
+export function update(parent, ...children) {
+  adoptChildren(parent, element("div", {}, ...children));
+}
+
+/** Changes a text only where it differs, so that screen readers don't read it again. */
 export function write(parent, text) {
-  if (parent.textContent !== text) parent.textContent = text;
+  if (parent.textContent === text) return;
+  const isOneText = parent.childNodes.length === 1 && parent.firstChild instanceof Text;
+  if (isOneText && text) rewrite(parent.firstChild, text);
+  else parent.textContent = text;
 }
 
 /**
  * Shows one child for each item. Items that were there before keep their element, and with it the focus
- * and the selection. `create` is called again when `version` of an item changes.
+ * and the selection. When `version` of an item changes, `create` is called again, as for `update`.
  */
 export function list(parent, items, { id, version, create }) {
   const before = new Map([...parent.children].map((child) => [child.dataset.id, child]));
@@ -43,39 +56,36 @@ export function list(parent, items, { id, version, create }) {
     const created = create(item);
     created.dataset.id = id(item);
     created.dataset.version = version(item);
-    const focused =
-      known?.contains(document.activeElement) && document.activeElement.dataset.action;
-    if (focused) queueMicrotask(() => created.querySelector(`[data-action="${focused}"]`)?.focus());
-    return created;
+    if (known) adopt(known, created);
+    return known ?? created;
   });
-  const isSame =
-    after.length === before.size && after.every((child, at) => parent.children[at] === child);
-  if (isSame) return;
-  // An element that moves loses the focus.
-  const focused = document.activeElement;
-  parent.replaceChildren(...after);
-  if (parent.contains(focused)) focused.focus({ preventScroll: true });
+  arrange(parent, after);
+}
+
+/** The ids of the items of a `list` that have the focus or selected text. Newer items must not push them out. */
+export const idsInUse = (parent) => [...parent.children].filter(isInUse).map(({ dataset }) => dataset.id);
+
+/** The first `count` items for a `list`, and those that are in use there. */
+export function firstAndInUse(parent, items, count) {
+  const used = idsInUse(parent);
+  return items.filter(({ id }, at) => at < count || used.includes(id));
 }
 
 /** A button that copies a text. Browsers allow that only over HTTPS and on this machine. */
 function copyButton(text, label = "Copy") {
-  const button = element(
-    "button.copy",
-    { type: "button", "aria-label": `${label} ${text}`.slice(0, 80) },
-    label,
-  );
-  button.addEventListener("click", async () => {
+  const click = async ({ currentTarget: button }) => {
     try {
       await navigator.clipboard.writeText(text);
-      button.textContent = "Copied";
+      write(button, "Copied");
     } catch {
       const code = button.parentElement.querySelector("code");
       if (code) getSelection().selectAllChildren(code);
-      button.textContent = "Selected";
+      write(button, "Selected");
     }
-    button.addEventListener("blur", () => (button.textContent = label), { once: true });
-  });
-  return button;
+  };
+  const blur = ({ currentTarget: button }) => write(button, label);
+  const name = `${label} ${text}`.slice(0, 80);
+  return element("button.copy", { type: "button", "aria-label": name, click, blur }, label);
 }
 
 /** A mark beside a text that says the same: `good`, `warn`, `bad` or `unseen`. */

@@ -1,7 +1,8 @@
 // The forms for decisions about one key.
 
-import { Refused, post } from "./api.js";
-import { element } from "./dom.js";
+import { Refused, mayHaveHappened, post } from "./api.js";
+import { element, write } from "./dom.js";
+import { keepDraft } from "./drafts.js";
 import {
   beforeRelease,
   bodyToStore,
@@ -13,6 +14,7 @@ import {
   reasonAndName,
   statusField,
 } from "./fields.js";
+import { pointAt, whileBusy } from "./focus.js";
 import { admin, capital, found, hasFound, quoted } from "./words.js";
 
 /** Refusals that say that the key is not what the person looked at. */
@@ -86,7 +88,7 @@ export class Form {
 
   /**
    * `end` has what to call afterwards: `done` with the key as it is then, `changed`, or `keepForm` if
-   * the form must stay although the key changes.
+   * the form must stay although the key changes. `sent` and `refused` tell it whether a change can be this form's.
    */
   constructor(key, action, end) {
     this.key = key;
@@ -96,21 +98,26 @@ export class Form {
   }
 
   show(...fields) {
+    const submit = (event) => {
+      event.preventDefault();
+      whileBusy(this.button, () => this.#submit());
+    };
     const form = element(
       "form",
-      { submit: (event) => this.#submit(event), input: () => this.#update() },
+      { submit, input: () => this.#update() },
       fields,
       this.#signed.fields,
       this.#problem,
       element("div.actions", {}, this.button),
       command(this.#command),
     );
+    keepDraft(form, this.action, [this.key]);
     this.#update();
     return form;
   }
 
   #update() {
-    this.button.textContent = this.check();
+    write(this.button, this.check());
     const { reason, actor } = this.#signed.read();
     const { id, fencing_token: token } = this.key;
     const parts = [
@@ -123,25 +130,24 @@ export class Form {
     this.#command.textContent = parts.filter(Boolean).join(" \\\n  ");
   }
 
-  async #submit(event) {
-    event.preventDefault();
+  async #submit() {
     this.#problem.textContent = "";
-    this.button.disabled = true;
-    const { id, fencing_token } = this.key;
+    const { id, fencing_token, state } = this.key;
     const decision = { ...this.#signed.read(), fencing_token, ...this.answer() };
+    this.end.sent();
     try {
       this.end.done(await post(`keys/${id}/${this.action}`, decision));
     } catch (error) {
-      const { state } = this.key;
+      const isOpen = mayHaveHappened(error);
+      if (!isOpen) this.end.refused();
       if ([...CHANGED, LEFT_STATE[state]].includes(error.code)) return void this.end.changed();
       // The key can be free here while other gateways still replay it. Only a repetition ends that.
-      const isOpen = error.code === "decision-not-stored" || !(error instanceof Refused);
       if (state === "completed" && isOpen) this.end.keepForm();
-      this.#problem.textContent =
-        error instanceof Refused
-          ? `${capital(error.message)}.`
-          : "The gateway does not respond. The decision may or may not be stored.";
+      const reason = error instanceof Refused ? `${capital(error.message)}.` : "The gateway does not respond.";
+      // The text of that code says itself what is open.
+      const needsDoubt = isOpen && error.code !== "decision-not-stored";
+      this.#problem.textContent = needsDoubt ? `${reason} The decision may or may not be stored.` : reason;
+      pointAt(this.#problem, this.button);
     }
-    this.button.disabled = false;
   }
 }

@@ -3,10 +3,14 @@
 import { Refused, get } from "./api.js";
 import { releaseOfCompleted } from "./completed.js";
 import { changes, decided, decision, isDecidable } from "./decide.js";
-import { copied, element, fill, find, write } from "./dom.js";
+import { copied, element, fill, find, update, write } from "./dom.js";
+import { hasDraft } from "./drafts.js";
+import { pointAt } from "./focus.js";
+import { openDialog } from "./history.js";
 import { referencesToCopy } from "./references.js";
 import { story } from "./story.js";
 import { age, day } from "./time.js";
+import { aboutWatched } from "./watched.js";
 import {
   awaitsRetry,
   badgeOf,
@@ -22,7 +26,7 @@ import {
 /** Milliseconds between two looks at the open key. */
 const REFRESH = 3000;
 
-const HASH = "#key=";
+const AWAY = "This page gets no news from the gateway, so the key may have changed.";
 
 const NOT_STORED = "The body was too large to store, or a limit on stored responses was reached.";
 
@@ -34,19 +38,16 @@ let handlers = null;
 export function start(given) {
   handlers = given;
   dialog.addEventListener("close", () => {
-    current = null;
-    history.replaceState(null, "", location.pathname);
+    // The event comes late, so the next key can be open already.
+    if (!dialog.open) current = null;
   });
-  // A click beside the sheet closes it.
-  dialog.addEventListener("mousedown", (event) => event.target === dialog && dialog.close());
-  addEventListener("hashchange", follow);
-  follow();
-}
-
-/** Opens the key that the address names, so that people can send each other a link. */
-function follow() {
-  const id = location.hash.startsWith(HASH) && location.hash.slice(HASH.length);
-  if (id) show(id);
+  dialog.addEventListener("mousedown", (event) => {
+    // The sheet's own scroll bar and its empty end have the same target.
+    const isBeside = event.target === dialog && event.clientX < dialog.getBoundingClientRect().left;
+    if (!isBeside) return;
+    event.preventDefault();
+    if (!hasDraft(dialog)) dialog.close();
+  });
 }
 
 /** Opens a key. `action` also opens the form of a decision: `resolve` or `release`. */
@@ -60,6 +61,8 @@ class Sheet {
   #looked = null;
   /** Whether there is a form or a button whose meaning depends on `#looked`. */
   #isDeciding = false;
+  /** Decisions that were sent from here, and that the gateway has neither confirmed nor refused. */
+  #unconfirmed = 0;
   #badge = element("p");
   #title = element("h2", { id: "key-title" }, "Reading the key…");
   #request = element("p");
@@ -82,30 +85,32 @@ class Sheet {
     const about = [this.#request, this.#cause, this.#condition];
     const head = element("header", {}, this.#badge, this.#title, about);
     const heading = (text) => element("h3", {}, text);
-    fill(
-      dialog,
-      element(
-        "article",
-        {},
-        close,
-        head,
-        this.#decide,
-        heading("What happened"),
-        this.#story,
-        heading("Details"),
-        this.#details,
-      ),
+    const away = element("p.warning.for-away", {}, AWAY);
+    const body = element(
+      "div",
+      {},
+      this.#decide,
+      heading("What happened"),
+      this.#story,
+      heading("Details"),
+      this.#details,
     );
-    if (!dialog.open) dialog.showModal();
-    history.replaceState(null, "", HASH + this.id);
+    const fail = (reason) => {
+      write(this.#title, "This key can’t be shown");
+      write(this.#request, reason);
+      body.hidden = !this.#looked;
+    };
+    fill(dialog, element("article", {}, close, head, away, body));
+    openDialog(dialog, this.id);
+    close.focus();
+    if (!/^[0-9a-f]+$/i.test(this.id)) return fail("The link has no key id. Search for the payment instead.");
     try {
-      const key = await get(`keys/${encodeURIComponent(this.id)}`);
+      const key = await get(`keys/${this.id}`);
       this.id = key.id;
       await this.#look(key, action);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
-      write(this.#title, "This key can’t be shown");
-      write(this.#request, `${capital(error.message)}.`);
+      fail(`${capital(error.message)}.`);
     }
     this.#follow();
   }
@@ -120,12 +125,15 @@ class Sheet {
 
   /** Takes the key as what the person has seen, and offers a decision about it. */
   async #look(key, action) {
+    if (key.fencing_token !== this.#looked?.fencing_token) this.#unconfirmed = 0;
     this.#looked = key;
     this.#isDeciding = isDecidable(key);
     const end = {
       done: (after) => this.#done(after),
       changed: (now) => this.#changed(now),
       keepForm: () => (this.#isDeciding = false),
+      sent: () => (this.#unconfirmed += 1),
+      refused: () => (this.#unconfirmed -= 1),
     };
     const offer = () =>
       key.state === "unknown" ? decision(key, action, end) : releaseOfCompleted(key, end);
@@ -140,7 +148,7 @@ class Sheet {
     if (before !== this.#looked) return;
     const isSame = now.state === before.state && now.fencing_token === before.fencing_token;
     if (this.#isDeciding && !isSame) await this.#changed(now);
-    else if (this.#isDeciding && awaitsRetry(before) && !awaitsRetry(now)) await this.#look(now);
+    else if (this.#isDeciding && awaitsRetry(before) && !awaitsRetry(now) && !hasDraft(dialog)) await this.#look(now);
     else await this.#show(now);
   }
 
@@ -156,11 +164,11 @@ class Sheet {
 
   async #done(after) {
     this.#isDeciding = false;
-    handlers.done(after.id);
+    handlers.done(after.id, this.#looked);
     const wasCompleted = this.#looked.state === "completed";
     const next = handlers.next(after.id);
     fill(this.#decide, decided(after, { wasCompleted, next, show, close: () => dialog.close() }));
-    await this.#show(after);
+    await this.#showResult(after);
   }
 
   /** Shows what has changed since the person looked, instead of the form. */
@@ -170,19 +178,32 @@ class Sheet {
     const isSettled = ["absent", "completed"].includes(now.state);
     if (this.#looked.state === "unknown" && isSettled) handlers.done(now.id, this.#looked);
     const again = () => (isDecidable(now) ? this.#look(now) : dialog.close());
-    fill(this.#decide, changes(this.#looked, now, again));
-    this.#decide.querySelector("button").focus();
-    await this.#show(now);
+    fill(this.#decide, changes(this.#looked, now, again, this.#unconfirmed > 0));
+    await this.#showResult(now);
   }
 
+  /** The form was long, so what takes its place can be far above the screen. */
+  async #showResult(key) {
+    const shown = this.#show(key);
+    if (current === this) dialog.scrollTop = 0;
+    pointAt(this.#decide, this.#decide.querySelector("button"));
+    await shown;
+  }
+
+  /** The head comes first, so that it can't push a form or a result off the screen later. */
   async #show(key) {
-    const { since, state } = key;
+    this.#showHead(key);
     const past = await get(`keys/${this.id}/events`);
-    fill(this.#badge, element("span.badge", ...badgeOf(key)), since && [" for ", age(since)]);
-    fill(this.#story, story(past, key.response?.replayable === true));
-    write(this.#cause, state === "unknown" ? `${causeInFull(key.cause)} ${outlook(key)}` : "");
-    write(this.#condition, releaseCondition(key));
+    update(this.#story, story(past, key.response?.replayable === true));
     // Only its story is left of a key that somebody has freed.
+    if (key.state !== "absent") update(this.#details, details(key, past.znode_path));
+  }
+
+  #showHead(key) {
+    const { since, state } = key;
+    update(this.#badge, element("span.badge", ...badgeOf(key)), since && [" for ", age(since)]);
+    write(this.#cause, state === "unknown" ? `${causeInFull(key.cause)} ${outlook(key)}` : aboutWatched(key));
+    write(this.#condition, releaseCondition(key));
     if (state === "absent") return;
     // With the answer stored, the ledger may forget how the client named the key. The person still needs it.
     const { key: name, method, path } = this.#looked.request;
@@ -190,7 +211,6 @@ class Sheet {
       Object.assign(key.request, { key: name, method, path });
     write(this.#title, nameOf(key));
     write(this.#request, requestOf(key));
-    fill(this.#details, details(key, past.znode_path));
   }
 }
 
@@ -226,7 +246,7 @@ function details(key, path) {
     ["Compared body", request.compared_body],
   ];
   const row = ([name, value]) =>
-    element("div", {}, element("dt", {}, name), element("dd", {}, value));
+    element("div", { "data-id": name }, element("dt", {}, name), element("dd", {}, value));
   return element("dl.details", {}, rows.filter(([, value]) => value).map(row));
 }
 

@@ -1,7 +1,7 @@
 // The list of payments, with filters. It starts with the newest ones, which need no scan of the ledger.
 
 import { Refused, get, getKeys } from "./api.js";
-import { element, fill, find, write } from "./dom.js";
+import { element, fill, find, idsInUse, update, write } from "./dom.js";
 import { protectedRoutes, reasonOf } from "./gateway.js";
 import { showRows, tableOf, timeOf } from "./rows.js";
 import { STATES, capital } from "./words.js";
@@ -60,6 +60,7 @@ export function showRoutes() {
 export function only(wanted) {
   state = wanted;
   showFilters();
+  find("filters").querySelector('[aria-pressed="true"]').focus({ preventScroll: true });
   find("keys").scrollIntoView({ block: "start" });
   return chosen();
 }
@@ -93,9 +94,16 @@ async function readOwn() {
   const path = isRunning ? "in-flight" : `newest?${new URLSearchParams({ route, limit })}`;
   const { keys, count } = await get(`keys/${path}`);
   const fits = (key) => (!state || key.state === state) && (!route || key.route === route);
-  const wanted = keys.filter(fits);
+  const wanted = [...keys, ...(isRunning ? [] : await pushedOut(keys))].filter(fits);
   if (!isRunning) wanted.sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   return { keys: wanted, hasMore: !isRunning && count > limit, hadKeys: count > 0 };
+}
+
+/** Reads the keys that somebody is using in the list, and whose places newer ones have taken. */
+async function pushedOut(newest) {
+  const ids = newest.length < PAGE ? [] : idsInUse(rows).filter((id) => !newest.some((key) => key.id === id));
+  const keys = await Promise.all(ids.map((id) => get(`keys/${id}`).catch(() => null)));
+  return keys.filter(Boolean);
 }
 
 async function readAll() {
@@ -113,12 +121,11 @@ function showFilters() {
     state = value;
     showFilters();
     chosen();
-    find("filters").querySelector('[aria-pressed="true"]').focus();
   };
   const choice = (value, text) =>
     element(
       "button.choice",
-      { type: "button", "aria-pressed": String(state === value), click: choose(value) },
+      { type: "button", "data-id": value, "aria-pressed": String(state === value), click: choose(value) },
       text,
     );
   const select = element(
@@ -131,16 +138,17 @@ function showFilters() {
       },
     },
     element("option", { value: "" }, "All routes"),
-    routes.map((name) => element("option", { value: name, selected: name === route }, name)),
+    routes.map((name) => element("option", { value: name }, name)),
   );
   const states = ["in_progress", "unknown", "completed"];
-  fill(
+  update(
     find("filters"),
     choice("", "All"),
     states.map((it) => choice(it, capital(STATES[it]))),
     choice(FAILED, "Stored 5xx"),
     routes.length > 1 && select,
   );
+  if (routes.length > 1) find("filters").querySelector("select").value = routes.includes(route) ? route : "";
 }
 
 /** `hadKeys` is whether this gateway remembers payments, which the ledger may no longer have. */

@@ -2,7 +2,7 @@
 // @ts-check
 
 import { get, post } from "./api.js";
-import { element, fill, write } from "./dom.js";
+import { element, list, update, write } from "./dom.js";
 import { field } from "./fields.js";
 import { protectedRoutes } from "./gateway.js";
 import { capital } from "./words.js";
@@ -69,7 +69,7 @@ export function showRoutes() {
   const names = protectedRoutes().map(({ name }) => name);
   if (route.dataset.names === names.join()) return;
   route.dataset.names = names.join();
-  fill(
+  update(
     route,
     names.map((name) => element("option", {}, name)),
   );
@@ -81,7 +81,7 @@ function showCaller() {
   const { scope = [] } = protectedRoutes().find(({ name }) => name === route.value) ?? {};
   const input = (/** @type {string} */ name) =>
     field(name, element("input", { type: "password", name, autocomplete: "off" }));
-  fill(caller, scope.map(input));
+  list(caller, scope, { id: String, version: () => "", create: input });
 }
 
 function byCaller() {

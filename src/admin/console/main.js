@@ -7,13 +7,15 @@ import * as bulk from "./bulk.js";
 import * as charts from "./charts.js";
 import { find, write } from "./dom.js";
 import * as errors from "./errors.js";
+import * as focus from "./focus.js";
 import { isLedgerDown, setGateway } from "./gateway.js";
+import * as history from "./history.js";
 import * as key from "./key.js";
 import * as keys from "./keys.js";
 import * as lookup from "./lookup.js";
 import * as report from "./report.js";
 import * as search from "./search.js";
-import { showLedger, showStatus } from "./status.js";
+import { showAway, showLedger, showStatus } from "./status.js";
 import { clock } from "./time.js";
 import * as unknown from "./unknown.js";
 import { showUpstreams } from "./upstreams.js";
@@ -59,39 +61,46 @@ async function repeat(work, { pause = PAUSE, load = LOAD } = {}) {
   }
 }
 
-function connection(event, status) {
-  document.body.classList.toggle("away", event !== "back");
-  verdict.setAway(event !== "back");
-  if (event === "lost")
-    show(
-      event,
-      "The gateway does not respond. This page shows what it knew last, and tries again each second.",
-    );
+const LOST = "The gateway does not respond. This page shows what it knew last, and keeps trying.";
+
+/** `detail` is the gateway's status if it is `back`, and the error if it has `refused`. */
+function connection(event, detail) {
+  if (event === "lost") show(event, LOST);
   if (event === "starting") show(event, "The gateway is starting.");
+  if (event === "locked") show(event, "");
+  if (event === "refused") {
+    // That is how a proxy in front of a stopped gateway responds.
+    const isProxy = detail.status >= 500 && detail.code === "no-json";
+    show(event, isProxy ? LOST : `The gateway refuses this page: ${detail.message}.`);
+  }
   if (event === "back") {
-    const hasRestarted = startedAt && startedAt !== status.started_at;
+    const hasRestarted = startedAt && startedAt !== detail.started_at;
     show(
       event,
       hasRestarted
-        ? `Connected again. The gateway has restarted at ${clock(status.started_at)}.`
+        ? `Connected again. The gateway has restarted at ${clock(detail.started_at)}.`
         : "Connected again.",
     );
     setTimeout(() => line.dataset.state === event && show("", ""), 10_000);
   }
 }
 
+/** Whatever keeps the page from the gateway, nothing on it may look healthy meanwhile. */
 function show(state, text) {
   line.dataset.state = state;
   write(line, text);
+  const isAway = !["", "back"].includes(state);
+  document.body.classList.toggle("away", isAway);
+  verdict.setAway(isAway);
+  showAway(isAway);
 }
 
 async function refreshStatus() {
   const status = await get("status").catch((error) => {
-    if (error instanceof Refused)
-      show("refused", `The gateway refuses this page: ${error.message}.`);
+    if (error instanceof Refused) connection("refused", error);
     throw error;
   });
-  if (line.dataset.state === "refused") show("", "");
+  if (["refused", "locked"].includes(line.dataset.state)) show("", "");
   startedAt = status.started_at;
   setGateway(status);
   keys.showRoutes();
@@ -113,6 +122,7 @@ function decided(id, seen) {
 }
 
 onConnection(connection);
+focus.start();
 unknown.start({
   open: key.show,
   decideAll: (action, chosen) => bulk.start(action, chosen, decided),
@@ -120,10 +130,12 @@ unknown.start({
 blocked.start({ open: key.show, changed: verdict.render });
 errors.start({ readReport: report.refresh, changed: verdict.render });
 verdict.render();
+document.addEventListener("visibilitychange", verdict.render);
 charts.start(keys.only);
 keys.start(key.show);
 search.start(key.show);
 key.start({ done: decided, next: unknown.next });
+history.start(key.show);
 
 // The status is slow when an outage begins, and only the next one can report that outage.
 repeat(refreshStatus, { load: 0 });

@@ -1,22 +1,44 @@
 // The status line, and the ledger behind the gateway.
 
-import { dot, element, fill, find, table } from "./dom.js";
+import { get } from "./api.js";
+import { dot, element, find, table, update, write } from "./dom.js";
 import { short, span } from "./time.js";
-import { several } from "./words.js";
+import { capital, several } from "./words.js";
 
 let status = null;
 let ledger = null;
+let isAway = false;
 
 export function showStatus(next) {
   status = next;
   showLine();
-  fill(
+  update(
     find("version"),
     element("span", {}, `oncegate ${status.version}`),
     element("span", {}, "Times are in UTC, like those of the log."),
-    element("a", { href: "api/v1/openapi.json" }, "API"),
-    element("a", { href: "metrics" }, "Metrics"),
+    element("button.link.for-present", { type: "button", click: saveDescription }, "API (openapi.json)"),
+    // Leaving this page would drop its token.
+    element("a.for-present", { href: "metrics", target: "_blank" }, "Metrics"),
   );
+}
+
+/** @param {boolean} next whether the page gets no news from the gateway */
+export function showAway(next) {
+  isAway = next;
+  showLine();
+}
+
+/** A link can't send the token, so the page reads the file, and hands it to the browser. */
+async function saveDescription() {
+  write(find("unsaved"), "");
+  try {
+    const text = JSON.stringify(await get("openapi.json"), null, 2);
+    const href = URL.createObjectURL(new Blob([text], { type: "application/json" }));
+    element("a", { href, download: "openapi.json" }).click();
+    URL.revokeObjectURL(href);
+  } catch (error) {
+    write(find("unsaved"), `${capital(error.message)}.`);
+  }
 }
 
 export function showLedger(next) {
@@ -35,12 +57,13 @@ export function showLedger(next) {
     lease(session),
     session.attempts,
   ]);
-  fill(
+  update(
     find("ledger"),
     element("p", {}, dot(trouble ? "bad" : "good"), place, trouble && [": ", unusable()]),
     servers.length > 0 && table(["Server", "Role", "Round trip#"], serverRows),
     sessions.length > 0 && table(["Session", "Lease", "Keys#"], sessionRows),
   );
+  if (!isCalm.matches) shrinkLeases(sessions);
 }
 
 /** The banner has the reason. */
@@ -50,15 +73,23 @@ const MOODS = { connected: "good", suspended: "warn", lost: "bad" };
 
 const isCalm = matchMedia("(prefers-reduced-motion: reduce)");
 
-/** How long the gateway can still rely on a session's locks. The bar shrinks until the next news. */
+/** How long the gateway can still rely on a session's locks. */
 function lease({ lease_seconds: left, timeout_seconds: timeout }) {
   const share = Math.min(1, left / timeout);
   const rest = element(share < 0.3 ? "span.low" : "span");
-  const width = `${share * 100}%`;
-  rest.style.width = width;
-  if (!isCalm.matches) rest.animate({ width: [width, "0%"] }, left * 1000);
+  rest.style.width = `${share * 100}%`;
   const bar = element("span.bar", { "aria-hidden": "true" }, rest);
   return element("span.lease", {}, bar, `${left.toFixed(1)} s`);
+}
+
+/** The bars shrink until the next news. */
+function shrinkLeases(sessions) {
+  find("ledger")
+    .querySelectorAll(".bar > span")
+    .forEach((rest, at) => {
+      for (const earlier of rest.getAnimations()) earlier.cancel();
+      rest.animate({ width: [rest.style.width, "0%"] }, sessions[at].lease_seconds * 1000);
+    });
 }
 
 function showLine() {
@@ -66,15 +97,21 @@ function showLine() {
   const { gateway, ready, trouble, operator, role, uptime_seconds: uptime } = status;
   const used = status.store_used_percent;
   const fact = (name, ...value) =>
-    element("div", {}, element("dt", {}, name), element("dd", {}, value));
+    element("div", { "data-id": name }, element("dt", {}, name), element("dd", {}, value));
   const reason = trouble === status.ledger_trouble ? "" : `: ${trouble}`;
   const state = ready ? " ready" : element("span.problem", {}, ` not ready${reason}`);
-  fill(
+  const name = element("b", {}, gateway);
+  const health = isAway
+    ? fact("Gateway", dot("bad"), name, element("span.problem", {}, " state unknown"))
+    : [
+        fact("Gateway", dot(ready ? "good" : "bad"), name, state),
+        ledger && fact("Ledger", ledger.ledger === "zookeeper" ? quorum(ledger) : store(ledger)),
+        Number.isInteger(used) && fact("Store", fullness(used)),
+        fact("Running for", span(uptime)),
+      ];
+  update(
     find("facts"),
-    fact("Gateway", dot(ready ? "good" : "bad"), element("b", {}, gateway), state),
-    ledger && fact("Ledger", ledger.ledger === "zookeeper" ? quorum(ledger) : store(ledger)),
-    Number.isInteger(used) && fact("Store", fullness(used)),
-    fact("Running for", span(uptime)),
+    health,
     operator &&
       fact("Signed in as", element("b", {}, operator), element("span.note", {}, ` (${role})`)),
   );

@@ -1,6 +1,6 @@
 // Ages and times, by the gateway's clock. Times are in UTC, like those of the log.
 
-import { element } from "./dom.js";
+import { element, write } from "./dom.js";
 
 /** Milliseconds that the gateway's clock is ahead of this machine's. */
 let ahead = 0;
@@ -60,7 +60,6 @@ export function age(time) {
 
 setInterval(() => {
   for (const shown of document.querySelectorAll("time[data-age]")) {
-    const text = span((now() - Date.parse(shown.dateTime)) / 1000);
-    if (shown.textContent !== text) shown.textContent = text;
+    write(shown, span((now() - Date.parse(shown.dateTime)) / 1000));
   }
 }, 1000);

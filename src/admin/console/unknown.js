@@ -2,7 +2,7 @@
 
 import { Refused, getKeys } from "./api.js";
 import { showAwaiting } from "./awaiting.js";
-import { copied, element, fill, find, list, write } from "./dom.js";
+import { copied, element, fill, find, firstAndInUse, list, update, write } from "./dom.js";
 import { countsOfUnknown, hasProbe, reasonOf } from "./gateway.js";
 import { referencesInLine } from "./references.js";
 import { age, clock, day } from "./time.js";
@@ -125,7 +125,7 @@ function render() {
   showAwaiting(awaiting, counts.awaiting, open);
   showCauses();
   showSelection();
-  list(find("unknown"), keys.slice(0, shown), {
+  list(find("unknown"), firstAndInUse(find("unknown"), keys, shown), {
     id: (key) => key.id,
     version: ({ fencing_token: token, since, probe, release_after: condition }) =>
       `${token} ${since} ${probe?.last} ${probe?.result} ${condition?.missing}`,
@@ -160,25 +160,18 @@ function showCauses() {
     for (const key of keys) counts.set(key.cause, (counts.get(key.cause) ?? 0) + 1);
     causes = [...counts].sort(([, a], [, b]) => b - a);
   }
-  const version = JSON.stringify([causes, only, isAll]);
-  if (find("causes").dataset.version === version) return;
-  find("causes").dataset.version = version;
   const choice = (code, text, count) => {
-    const click = async () => {
-      await choose(code);
-      find("causes").querySelector('[aria-pressed="true"]')?.focus();
-    };
     // A part of the keys says little about the number of all.
     const number = isAll && element("span.count", {}, ` (${count})`);
     return element(
       "button.choice",
-      { type: "button", "aria-pressed": String(only === code), click },
+      { type: "button", "data-id": code, "aria-pressed": String(only === code), click: () => choose(code) },
       text,
       number,
     );
   };
   const all = causes.reduce((sum, [, count]) => sum + count, 0);
-  fill(
+  update(
     find("causes"),
     causes.length > 1 && [
       choice(null, "All causes", all),
@@ -189,22 +182,16 @@ function showCauses() {
 
 function showSelection() {
   const isWhole = chosen.size === keys.length;
-  const version = `${keys.length} ${chosen.size} ${isAll}`;
-  if (find("selection").dataset.version === version) return;
-  find("selection").dataset.version = version;
   const box = element("input", {
     type: "checkbox",
     id: "all",
     "aria-label": "Select all",
-    change: () => (box.checked ? chooseAll() : chooseNone()),
+    change: ({ target }) => (target.checked ? chooseAll() : chooseNone()),
   });
-  box.checked = chosen.size > 0 && isWhole;
-  box.indeterminate = chosen.size > 0 && !isWhole;
-  const hadFocus = document.activeElement?.id === "all";
   const picked = () => keys.filter((key) => chosen.has(key.id));
   const act = (action, text) =>
-    element("button", { type: "button", click: () => decideAll(action, picked()) }, text);
-  fill(
+    element("button", { type: "button", "data-action": action, click: () => decideAll(action, picked()) }, text);
+  update(
     find("selection"),
     keys.length > 1 &&
       element(
@@ -215,7 +202,9 @@ function showSelection() {
       ),
     chosen.size > 0 && [act("resolve", "They ran…"), act("release", "They did not run…")],
   );
-  if (hadFocus) box.focus();
+  if (!find("all")) return;
+  find("all").checked = chosen.size > 0 && isWhole;
+  find("all").indeterminate = chosen.size > 0 && !isWhole;
 }
 
 /** Reads more keys first, if there are. */

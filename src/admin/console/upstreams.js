@@ -1,6 +1,6 @@
 // The APIs behind the gateway: their addresses, load and latency in the last minute.
 
-import { dot, element, fill, find, table } from "./dom.js";
+import { dot, element, find, table, update } from "./dom.js";
 import { short } from "./time.js";
 
 export function showUpstreams({ upstreams }) {
@@ -13,13 +13,13 @@ export function showUpstreams({ upstreams }) {
     short(latency?.p99),
   ]);
   const note = element("p.note", {}, "Calls of this gateway in the last minute.");
-  fill(find("upstreams"), table(titles, rows), note);
+  update(find("upstreams"), table(titles, rows), note);
 }
 
 /** An address counts as healthy until it fails, so only the upstream's responses make it green. */
 function endpoint({ address, healthy, trouble }, hasResponded) {
   const state = healthy
-    ? element("span.note", {}, " in use")
+    ? element("span.note.for-present", {}, " in use")
     : element("span.problem", {}, ` ${trouble ?? "not healthy"}`);
   const mood = healthy ? (hasResponded ? "good" : "unseen") : "bad";
   return element("div.endpoint", {}, dot(mood), address, state);

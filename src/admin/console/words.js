@@ -16,6 +16,7 @@ export const awaitsRetry = (key) => Boolean(key.awaits_retry_until);
 /** The attributes and the text of a key's badge. */
 export function badgeOf(key) {
   if (awaitsRetry(key)) return [{ "data-state": "awaiting" }, "awaits a retry"];
+  if (key.watched) return [{ "data-state": "declined" }, "watched"];
   const status = key.response?.status;
   if (status >= 400) return [{ "data-state": status >= 500 ? "failed" : "declined" }, `stored ${status}`];
   return [{ "data-state": key.state }, STATES[key.state]];
