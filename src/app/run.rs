@@ -20,6 +20,7 @@ use super::{
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
     init::{self, IfMissing},
+    issuer_keys,
     listen::{Listeners, cannot_listen, processors},
     reload::Running,
     signals::{Request, Signals, unless_stopped},
@@ -72,7 +73,13 @@ pub(crate) async fn serve(
         // Not later, because a ledger can take long, and systemd would give up.
         notify("READY=1");
     }
-    let opening = init::open(&config, &gateway_id, if_in_use, if_missing, predecessor.is_some());
+    let opening = async {
+        // First, so that a process that gives up has not touched the ledger.
+        wait_for_issuers(&config, predecessor.as_ref()).await?;
+        let opening =
+            init::open(&config, &gateway_id, if_in_use, if_missing, predecessor.is_some());
+        opening.await.map_err(RunError::from)
+    };
     let opened = unless_stopped(&mut signals, unless_ended(predecessor.as_ref(), opening)).await;
     let Some(opened) = opened.flatten() else {
         tracing::info!("gateway stopped before it was ready");
@@ -151,6 +158,16 @@ fn answer_operators(
         })
     });
     Ok(serving.collect())
+}
+
+/// Only a hot restart waits for the keys of issuers, because the old process can serve meanwhile.
+async fn wait_for_issuers(
+    config: &Setup,
+    predecessor: Option<&Predecessor>,
+) -> Result<(), RunError> {
+    let Some(predecessor) = predecessor else { return Ok(()) };
+    build::start_verifiers(config, &[])?;
+    issuer_keys::before_takeover(config, &predecessor.without_keys).await.map_err(RunError::NoKeys)
 }
 
 /// While one process replaces another, both have requests. So they must share their keys.
@@ -232,7 +249,9 @@ async fn until_stopped(
                     drop(reply.send(verdict));
                 }
             }
-            Request::Replace if running.keeps_keys(file).await => successor.start(),
+            Request::Replace if running.keeps_keys(file).await => {
+                successor.start(&issuer_keys::lacking(&running.config));
+            }
             Request::Replace => {}
             Request::Stop => return false,
         }

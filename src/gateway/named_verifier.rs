@@ -48,25 +48,30 @@ impl NamedVerifier {
         &self.0.settings
     }
 
-    /// Continues an equal one of the `former` verifiers, because its keys outlast an outage. One
-    /// with a file starts anew, so that a key that was removed stops working at once.
+    /// Continues an equal one of the `former` verifiers, or takes over the keys of a similar one,
+    /// because they outlast an outage. One with a file starts anew, so that a key that was removed
+    /// stops working at once.
     pub(crate) fn start(&self, former: &[Self]) -> Result<(), Mistake> {
-        let mut running = former.iter().filter_map(|it| it.0.running.get());
-        if let Some(same) = running.find(|it| it.settings() == self.settings())
+        let running = || former.iter().filter_map(|it| it.0.running.get());
+        if let Some(same) = running().find(|it| it.settings() == self.settings())
             && self.settings().kind.file().is_none()
         {
             self.0.running.get_or_init(|| Arc::clone(same));
         }
         self.metrics();
-        self.get().map(drop)
+        self.get_after(&running().map(AsRef::as_ref).collect::<Vec<_>>()).map(drop)
     }
 
     /// Starts the verifier if it doesn't run yet.
     pub(crate) fn get(&self) -> Result<&Arc<Verifier>, Mistake> {
+        self.get_after(&[])
+    }
+
+    fn get_after(&self, former: &[&Verifier]) -> Result<&Arc<Verifier>, Mistake> {
         if let Some(running) = self.0.running.get() {
             return Ok(running);
         }
-        let started = Verifier::new(self.settings(), Clock::system())?;
+        let started = Verifier::new(self.settings(), Clock::system(), former)?;
         Ok(self.0.running.get_or_init(|| Arc::new(started)))
     }
 

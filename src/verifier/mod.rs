@@ -10,7 +10,7 @@ mod offline;
 mod service;
 mod settings;
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use http::{HeaderName, HeaderValue, request::Parts};
 use oncegate_core::{domain::Clock, tls::Mistake};
@@ -24,7 +24,7 @@ pub(crate) use self::{
 };
 use self::{forward_auth::Forwarder, introspection::Introspector, jwt::Tokens, service::Service};
 
-/// Keep it across a reload if its settings stay, because it has the keys that outlast an outage.
+/// Pass it on at a reload, because it has the keys that outlast an outage.
 pub(crate) struct Verifier {
     settings: Settings,
     method: Method,
@@ -57,12 +57,18 @@ pub(crate) enum Refusal {
 
 impl Verifier {
     /// Needs a runtime, where it reads keys and certificates until it is dropped. It doesn't wait
-    /// for the keys.
-    pub(crate) fn new(settings: &Settings, clock: Clock) -> Result<Self, Mistake> {
+    /// for the keys, but begins with those that one of the `former` verifiers has from the same source.
+    pub(crate) fn new(
+        settings: &Settings,
+        clock: Clock,
+        former: &[&Self],
+    ) -> Result<Self, Mistake> {
+        let same_source = former.iter().filter(|it| it.settings.has_key_source_of(settings));
+        let with_keys = same_source.filter_map(|it| it.tokens()).find(|it| !it.lacks_keys());
         let service = Service::new(settings, clock.clone())?;
         let method = match &settings.kind {
             Kind::Webhook(_) => Method::Webhook,
-            Kind::Jwt(jwt) => Method::Jwt(Tokens::new(jwt, service, clock)),
+            Kind::Jwt(jwt) => Method::Jwt(Tokens::new(jwt, service, clock, with_keys)),
             Kind::Introspection(it) => Method::Introspection(Introspector::new(it, service)),
             Kind::ForwardAuth(it) => {
                 Method::ForwardAuth(Forwarder::new(it, &settings.require, service))
@@ -73,6 +79,21 @@ impl Verifier {
 
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    fn tokens(&self) -> Option<&Tokens> {
+        if let Method::Jwt(tokens) = &self.method { Some(tokens) } else { None }
+    }
+
+    /// Whether it needs an issuer's public keys, and has none.
+    pub(crate) fn lacks_keys(&self) -> bool {
+        self.tokens().is_some_and(Tokens::lacks_keys)
+    }
+
+    /// Returns as soon as it lacks no keys, or else the cause after the `limit`. Cancel safe.
+    pub(crate) async fn wait_for_keys(&self, limit: Duration) -> Result<(), String> {
+        let Some(tokens) = self.tokens() else { return Ok(()) };
+        tokens.wait_for_keys(limit).await
     }
 
     /// Checks a request whose hop-by-hop headers are removed. The future can be dropped at any time.

@@ -80,6 +80,17 @@ pub(crate) struct Tls {
     pub(crate) min_version: tls::Version,
 }
 
+// === impl Settings ===
+
+impl Settings {
+    /// Whether both get an issuer's keys from the same URL, and trust the same servers there. A file
+    /// doesn't count, so that a key that was removed from it stops working at a reload.
+    pub(super) fn has_key_source_of(&self, other: &Self) -> bool {
+        let (Kind::Jwt(own), Kind::Jwt(others)) = (&self.kind, &other.kind) else { return false };
+        self.kind.url().is_some() && own.signer == others.signer && self.tls == other.tls
+    }
+}
+
 // === impl Kind ===
 
 impl Kind {

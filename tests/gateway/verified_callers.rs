@@ -8,7 +8,7 @@ use oncegate_testing::{
 };
 use serde_json::{Value, json};
 
-use crate::{probe::reload, watch::counted};
+use crate::watch::counted;
 
 /// Accepts credentials like `alice-1`, and names the account before the dash.
 pub(crate) fn accounts() -> Upstream {
@@ -35,25 +35,33 @@ pub(crate) fn by_account(api: &Upstream, accounts: &Upstream) -> Config {
     verified(api, "'claim:X-Account'", &verifier)
 }
 
-struct Issuer {
+pub(crate) struct Issuer {
     key: Ed25519KeyPair,
-    server: Upstream,
+    pub(crate) server: Upstream,
 }
 
 impl Issuer {
-    fn start() -> Self {
-        let key = Ed25519KeyPair::generate().unwrap();
-        let public = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "1", "x": BASE64.encode(key.public_key()) });
-        Self { key, server: Upstream::always(json_answer(&json!({ "keys": [public] }))) }
+    pub(crate) fn start() -> Self {
+        let issuer = Self { key: Ed25519KeyPair::generate().unwrap(), server: Upstream::start() };
+        issuer.publish_after(&[]);
+        issuer
     }
 
-    fn config(&self, api: &Upstream) -> Config {
+    /// Responds to each later read with its key, after these `steps`.
+    pub(crate) fn publish_after(&self, steps: &[Step]) {
+        let point = BASE64.encode(self.key.public_key());
+        let set = json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "kid": "1", "x": point }] });
+        let script = [steps, &json_answer(&set)].concat();
+        self.server.now(move |_| script.clone());
+    }
+
+    pub(crate) fn config(&self, api: &Upstream) -> Config {
         let address = self.server.address;
         let jwt = format!("jwt: {{ issuer: first, audience: api, jwks: 'http://{address}/' }}");
         verified(api, "'claim:sub', 'optional:claim:org'", &jwt)
     }
 
-    fn pay(&self, issuer: &str, mut claims: Value) -> Request {
+    pub(crate) fn pay(&self, issuer: &str, mut claims: Value) -> Request {
         claims["iss"] = issuer.into();
         claims["aud"] = "api".into();
         claims["exp"] = (unix_time() + 3600).into();
@@ -196,19 +204,6 @@ async fn a_claim_is_an_integer_or_a_string() {
     {
         assert_eq!(gateway.ask(&issuer.pay("first", claims)).await.code(), "scope-missing");
     }
-    assert_eq!(api.count(), 1);
-}
-
-#[tokio::test]
-async fn a_reload_during_an_outage_keeps_the_keys_of_the_issuer() {
-    let (api, issuer) = (Upstream::start(), Issuer::start());
-    let (gateway, home) = Gateway::start(&issuer.config(&api)).await;
-    let pay = issuer.pay("first", json!({ "sub": "shop" }));
-    assert_eq!(gateway.ask(&pay).await.status, 201);
-    issuer.server.now(|_| vec![Step::Close]);
-    home.write(&issuer.config(&api).rules("in_progress: reject"));
-    reload(&gateway).await;
-    assert!(gateway.ask(&pay).await.is_replay());
     assert_eq!(api.count(), 1);
 }
 

@@ -18,7 +18,7 @@ use tokio::{
 
 use super::{
     notify,
-    predecessor::{FILE_FORMAT, LEDGER, PREDECESSOR},
+    predecessor::{FILE_FORMAT, LEDGER, PREDECESSOR, WITHOUT_KEYS},
     sockets::Sockets,
 };
 
@@ -48,13 +48,15 @@ impl Successor {
     }
 
     /// Starts this program again, with the same arguments. The file may hold another version by now.
-    pub(in crate::app) fn start(&mut self) {
+    ///
+    /// The verifiers `without_keys` refuse payments already, so the new process doesn't wait for them.
+    pub(in crate::app) fn start(&mut self, without_keys: &[&str]) {
         if self.started.is_some() {
             tracing::warn!("the process that will replace this one is starting already");
         } else if getpid().is_init() {
             tracing::error!("the first process of a container can't be replaced, start a new one");
         } else {
-            match start(&self.sockets, &self.ledger) {
+            match start(&self.sockets, &self.ledger, without_keys) {
                 Ok(started) => {
                     let pid = started.process.id();
                     tracing::info!(pid, "starting a process that will replace this one");
@@ -98,7 +100,7 @@ impl Successor {
     }
 }
 
-fn start(sockets: &Sockets, ledger: &str) -> io::Result<Started> {
+fn start(sockets: &Sockets, ledger: &str, without_keys: &[&str]) -> io::Result<Started> {
     let mut arguments = env::args_os();
     // Not `current_exe`, which is the old file after an upgrade.
     let program = arguments.next().ok_or(io::ErrorKind::NotFound)?;
@@ -110,6 +112,7 @@ fn start(sockets: &Sockets, ledger: &str) -> io::Result<Started> {
         .env(PREDECESSOR, getpid().to_string())
         .env(LEDGER, ledger)
         .env(FILE_FORMAT, embedded::FORMAT.to_string())
+        .env(WITHOUT_KEYS, format!("{} {}", getpid(), without_keys.join(" ")))
         .stdin(OwnedFd::from(theirs))
         .spawn()?;
     sockets.send(&ours)?;

@@ -8,6 +8,7 @@ use oncegate_core::{domain::Json, text};
 use crate::verifier::claims::{listed, present};
 
 /// A key with the only algorithm that it is used for (RFC 8725 section 3.1).
+#[derive(Clone)]
 pub(super) struct Key {
     pub(super) id: Option<String>,
     pub(super) algorithm: &'static str,

@@ -45,7 +45,8 @@ pub(super) struct Published {
 struct State {
     keys: Vec<Arc<Published>>,
     is_reading: bool,
-    has_failed: bool,
+    /// Why the last read has failed.
+    failure: Option<String>,
     /// Tokens cause no read before this.
     quiet_until: BootInstant,
 }
@@ -74,22 +75,53 @@ pub(crate) fn check_jwks_file(path: &Path) -> Result<bool, String> {
 impl KeySet {
     pub(super) fn new(source: Jwks, issuers: Vec<String>, service: Service, clock: Clock) -> Self {
         let start = clock.boot();
-        let state =
-            State { keys: Vec::new(), is_reading: true, has_failed: false, quiet_until: start };
+        let state = State { keys: Vec::new(), is_reading: true, failure: None, quiet_until: start };
         Self { source, issuers, service, clock, start, state: watch::Sender::new(state) }
+    }
+
+    /// Begins with the keys of a `former` set with the same source. They get no younger by that.
+    pub(super) fn continuing(self, former: &Self) -> Self {
+        let copy = |it: &Arc<Published>| {
+            let trusted_until = AtomicU64::new(it.trusted_until.load(Ordering::Relaxed));
+            Arc::new(Published { key: it.key.clone(), trusted_until })
+        };
+        let keys = former.state.borrow().keys.iter().map(copy).collect();
+        self.state.send_modify(|state| state.keys = keys);
+        Self { start: former.start, ..self }
+    }
+
+    pub(super) fn has_keys(&self) -> bool {
+        self.known(None, &[]).is_some()
+    }
+
+    /// Returns as soon as there are keys, or else why there are none after the `limit`. Cancel safe.
+    pub(super) async fn wait_for_keys(&self, limit: Duration) -> Result<(), String> {
+        let has_keys = |state: &State| state.keys.iter().any(|key| self.trusts(key));
+        if timeout(limit, self.until(has_keys)).await.is_ok() {
+            return Ok(());
+        }
+        let state = self.state.borrow();
+        Err(match &state.failure {
+            Some(failure) => failure.clone(),
+            None if state.is_reading => "its issuer has not responded".to_owned(),
+            None => NO_KEYS.to_string(),
+        })
     }
 
     /// Reads the keys whenever that is due, until the future is dropped.
     pub(super) async fn follow(self: Arc<Self>) {
         loop {
-            let keys = self.read().await.map_err(|outage| self.service.report(&outage));
+            let keys = self.read().await.map_err(|outage| {
+                self.service.report(&outage);
+                outage.to_string()
+            });
             // This is no outage: the issuer may have withdrawn its only key.
             if keys.as_ref().is_ok_and(Vec::is_empty) {
                 self.service.report(&NO_KEYS);
             }
             let pause = if keys.is_ok() { REFRESH_INTERVAL } else { QUIET_TIME };
             self.state.send_modify(|state| {
-                (state.is_reading, state.has_failed) = (false, keys.is_err());
+                (state.is_reading, state.failure) = (false, keys.as_ref().err().cloned());
                 match keys {
                     Ok(keys) => state.replace(keys, self.seconds() + MAX_AGE.as_secs()),
                     Err(_) => state.quiet_until = self.clock.boot().after(QUIET_TIME),
@@ -143,7 +175,7 @@ impl KeySet {
         let is_fresh = self.state.send_if_modified(|state| state.start_read(self.clock.boot()));
         self.until(|state| !state.is_reading).await;
         self.known(id, tried).ok_or_else(|| {
-            if is_fresh && !self.state.borrow().has_failed {
+            if is_fresh && self.state.borrow().failure.is_none() {
                 invalid(Flaw::UnknownKey)
             } else {
                 Refusal::Unavailable
@@ -159,7 +191,7 @@ impl KeySet {
         (!keys.is_empty()).then_some(keys)
     }
 
-    async fn until(&self, holds: fn(&State) -> bool) {
+    async fn until(&self, holds: impl Fn(&State) -> bool) {
         // This can't fail, because `self` has the sender.
         self.state.subscribe().wait_for(holds).await.ok();
     }

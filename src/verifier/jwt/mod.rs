@@ -11,7 +11,7 @@ mod seen;
 mod tests;
 mod token;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use http::request::Parts;
 use oncegate_core::domain::{Clock, Secret};
@@ -54,18 +54,35 @@ pub(crate) const MAX_KEYS_TRIED: usize = 8;
 // === impl Tokens ===
 
 impl Tokens {
-    pub(super) fn new(rules: &Jwt, service: Service, clock: Clock) -> Self {
+    /// The keys of a `former` set serve until the first read succeeds.
+    pub(super) fn new(rules: &Jwt, service: Service, clock: Clock, former: Option<&Self>) -> Self {
         let advice = Advice::new(Arc::clone(&service.name), clock.clone());
         let keys = match &rules.signer {
             Signer::Keys(jwks) => {
                 let set = KeySet::new(jwks.clone(), rules.issuers.clone(), service, clock.clone());
-                let set = Arc::new(set);
+                let set = Arc::new(match former.and_then(Self::key_set) {
+                    Some(former) => set.continuing(former),
+                    None => set,
+                });
                 let following = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&set).follow()));
                 Keys::Public { set, _following: following }
             }
             Signer::Secrets(secrets) => Keys::Shared(secrets.clone()),
         };
         Self { rules: rules.clone(), keys, seen: Seen::new(), advice, clock }
+    }
+
+    fn key_set(&self) -> Option<&KeySet> {
+        if let Keys::Public { set, .. } = &self.keys { Some(set) } else { None }
+    }
+
+    pub(super) fn lacks_keys(&self) -> bool {
+        self.key_set().is_some_and(|set| !set.has_keys())
+    }
+
+    pub(super) async fn wait_for_keys(&self, limit: Duration) -> Result<(), String> {
+        let Some(set) = self.key_set() else { return Ok(()) };
+        set.wait_for_keys(limit).await
     }
 
     pub(super) async fn verify(&self, head: &Parts) -> Result<Arc<Claims>, Refusal> {

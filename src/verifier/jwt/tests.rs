@@ -8,15 +8,17 @@ use http::Request;
 use oncegate_core::domain::{Clock, Json, Timestamp};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{
+    Tokens,
     key::parse_set,
     seen::{self, Verified},
     token::Unverified,
 };
 use crate::verifier::{
     Claims, Jwks, Jwt, Kind, Method, Refusal, Require, Settings, Signer, Verifier, bearer::Binding,
+    service::Service,
 };
 
 const DAY: u64 = 24 * 3600;
@@ -68,7 +70,7 @@ impl Setup {
             tls: None,
         };
         let clock = Clock::following_tokio(Timestamp::from_millis(0));
-        let setup = Self { verifier: Verifier::new(&settings, clock).unwrap(), file };
+        let setup = Self { verifier: Verifier::new(&settings, clock, &[]).unwrap(), file };
         setup.publish(&[jwk(1)]);
         assert_eq!(setup.status(&token(1)).await, 200);
         setup
@@ -168,6 +170,28 @@ async fn in_an_outage_the_last_keys_work_for_a_day_and_it_ends_within_ten_second
     setup.publish(&[jwk(1)]);
     assert_eq!(setup.status(&token(1)).await, 503);
     pass(9).await;
+    assert_eq!(setup.status(&token(1)).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_that_are_passed_on_get_no_younger_and_a_wait_for_new_ones_names_the_cause() {
+    let (mut setup, limit) = (Setup::new().await, Duration::from_secs(30));
+    fs::write(&setup.file, "<html>").unwrap();
+    tokio::time::advance(Duration::from_secs(DAY - 1)).await;
+    let (settings, former) = (setup.verifier.settings(), setup.verifier.tokens().unwrap());
+    let service = Service::new(settings, former.clock.clone()).unwrap();
+    let tokens = Tokens::new(&former.rules, service, former.clock.clone(), Some(former));
+    setup.verifier.method = Method::Jwt(tokens);
+    assert_eq!(setup.status(&token(1)).await, 200);
+
+    pass(2).await;
+    assert!(setup.verifier.lacks_keys());
+    let start = Instant::now();
+    let cause = setup.verifier.wait_for_keys(limit).await.unwrap_err();
+    assert_eq!((&*cause, start.elapsed()), ("expected a JWKS: JSON with the array `keys`", limit));
+
+    setup.publish(&[jwk(1)]);
+    assert_eq!(setup.verifier.wait_for_keys(limit).await, Ok(()));
     assert_eq!(setup.status(&token(1)).await, 200);
 }
 
