@@ -180,7 +180,7 @@ impl Api {
             let field = |name: &str| if written.has(name) { written } else { item }.get(name);
             for (method, operation) in operations(document, field) {
                 let (operation, declared) = match document.resolve(operation) {
-                    Ok(operation) => (operation, finder.find(field("parameters"), operation)),
+                    Ok(operation) => (operation, finder.find(path, field("parameters"), operation)),
                     Err(reason) => (operation, Declared::unsure(reason)),
                 };
                 let own = [operation.get("servers"), field("servers")]

@@ -100,6 +100,7 @@ impl Api {
         }
         notes.extend(notes::shared_keys(&protected));
         notes.extend(notes::ignored_headers(&protected));
+        notes.extend(notes::optional_keys(&protected, is_shadow));
         notes.extend(notes::forwarded(&forwarded));
         let with_key = if is_shadow {
             let watched = protected.len();

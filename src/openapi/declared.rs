@@ -10,6 +10,7 @@ use super::{
     key::{Key, Names},
     part::Part,
     schemas::Schemas,
+    search::is_search,
 };
 
 const JSON: &str = "application/json";
@@ -110,8 +111,8 @@ impl<'a> Finder<'a> {
         Self { document, names, schemas: Schemas::new(document, names), deprecated: Vec::new() }
     }
 
-    /// `shared` are the parameters of the operation's path.
-    pub(super) fn find(&mut self, shared: &'a Part, operation: &'a Part) -> Declared {
+    /// `shared` are the parameters of the operation's `path`.
+    pub(super) fn find(&mut self, path: &str, shared: &'a Part, operation: &'a Part) -> Declared {
         let document = self.document;
         let owner = if operation.has("consumes") { operation } else { document.root };
         let consumes: Vec<_> = document.items(owner.get("consumes")).map(Part::text).collect();
@@ -170,6 +171,10 @@ impl<'a> Finder<'a> {
         takes_multipart |= bodies.iter().any(|(media, _)| is_multipart(media));
         bodies.sort_by_key(|(media, _)| media != JSON);
         candidates.extend(bodies.iter().filter_map(|(media, schema)| self.body(media, schema)));
+        let id = Some(operation.get("operationId").text()).filter(|id| document.step(id));
+        if is_search(path, id.unwrap_or_default()) {
+            candidates = candidates.into_iter().map(|it| it.and_then(unless_filter)).collect();
+        }
 
         let is_own = matches!(operation.get("security"), Part::List(_));
         let has_security = !document
@@ -185,8 +190,7 @@ impl<'a> Finder<'a> {
             if self.deprecated.iter().any(|it| it.is_read_by(key)) {
                 declared.notes.insert(DEPRECATED);
             }
-            let id = operation.get("operationId").text();
-            key.is_borrowed = document.step(id) && self.names.is_borrowed_by(id);
+            key.is_borrowed = id.is_some_and(|id| self.names.is_borrowed_by(id));
             if let Some(read) = body_with_key(key)
                 && let Some((other, _)) = bodies.iter().find(|(media, _)| media != read)
             {
@@ -287,6 +291,18 @@ fn choose(candidates: &[Candidate]) -> Declared {
         .map(Key::unread)
         .or_else(|| Some(unreadable?.reason));
     Declared { remark: remark.filter(|_| !key.required), key: Some(key), ..Declared::default() }
+}
+
+/// In a search, an optional field of the body names the payment to find. As a key, it would replay
+/// "nothing found" after the payment.
+fn unless_filter(key: Key) -> Candidate {
+    if key.required || body_with_key(&key).is_none() {
+        return Ok(key);
+    }
+    Err(Unread::skipped(format!(
+        "it looks like a search, so the optional {key} in its body counts as a filter, not as a key; \
+         if it changes something, write a route that reads that field"
+    )))
 }
 
 /// The type that a body must have, if the key is read from it.

@@ -11,6 +11,7 @@ mod notes;
 mod operation;
 mod part;
 mod schemas;
+mod search;
 mod servers;
 mod sharing;
 

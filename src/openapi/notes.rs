@@ -83,6 +83,24 @@ pub(super) fn ignored_headers(protected: &[(&Operation, &Protection)]) -> Vec<St
     ignored.into_iter().map(note).collect()
 }
 
+/// Counts the `protected` operations whose route forwards a request without a key.
+pub(super) fn optional_keys(
+    protected: &[(&Operation, &Protection)],
+    is_shadow: bool,
+) -> Option<String> {
+    let optional: Vec<_> = protected.iter().filter(|it| !it.1.needs_key()).map(|it| it.0).collect();
+    let when = if is_shadow { "after the switch, " } else { "" };
+    (!optional.is_empty()).then(|| {
+        format!(
+            "note: {when}a request without a key passes, and runs on each retry, in {} of the {} \
+             protected operations: {}",
+            optional.len(),
+            protected.len(),
+            first_few(&optional)
+        )
+    })
+}
+
 /// The line about each POST and PATCH that declares no key, and runs on each retry.
 pub(super) fn forwarded(writes: &[&Operation]) -> Option<String> {
     (!writes.is_empty()).then(|| {

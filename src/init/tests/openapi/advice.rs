@@ -84,7 +84,7 @@ fn a_header_that_the_routes_ignore_is_named_and_an_account_is_suggested() {
     );
     let read = "[X-Api-Key, Tenant-Id, 'optional:Sub-Account']";
     let text = written(&api).replace("[X-Api-Key]", read).replace("body: json", "headers: Mode");
-    assert!(!report(&api, &text).contains("note:"));
+    assert!(!report(&api, &text).contains("the header"));
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn what_a_route_cannot_promise_is_said() {
     ] {
         assert!(text.contains(said), "{text}");
     }
-    assert_eq!(text.lines().count(), 4, "{text}");
+    assert_eq!(text.lines().count(), 5, "{text}");
 }
 
 #[test]
@@ -118,8 +118,9 @@ fn writes_without_a_key_and_reads_with_one_take_a_line_each() {
     let text = report(&api, &written(&api));
     let lines: Vec<_> = text.lines().collect();
     assert!(lines[0].starts_with("skipped: GET /0, GET /1, GET /2 and 2 more: "), "{text}");
-    assert!(lines[1].starts_with("note: POST /0, POST /1, POST /2 and 2 more: no key"), "{text}");
-    assert!(lines[2].ends_with("5 skipped, 5 writes without a key, 0 others"), "{text}");
+    assert!(lines[1].starts_with("note: a request without a key passes"), "{text}");
+    assert!(lines[2].starts_with("note: POST /0, POST /1, POST /2 and 2 more: no key"), "{text}");
+    assert!(lines[3].ends_with("5 skipped, 5 writes without a key, 0 others"), "{text}");
 
     api.protect_all_writes(false);
     assert_eq!(route(&api, "POST /0"), "post-optional-header.idempotency-key");
@@ -186,7 +187,7 @@ fn a_key_in_the_path_protects_each_operation_by_itself() {
     assert!(text.contains("3 protected, 0 unprotected, 0 refused, 2 skipped"), "{text}");
     let notes: Vec<_> = text.lines().filter(|line| line.starts_with("note:")).collect();
     assert!(notes[0].contains("/refund: it runs only once"), "{text}");
-    assert!(notes[1].contains("/keyed/{tx_id}: a request with a key only in") && notes.len() == 2);
+    assert!(notes[1].contains("/keyed/{tx_id}: a request with a key only in") && notes.len() == 3);
     let elsewhere = written.replace("/cob/{tx_id}/refund", "/cob/{id}/{tx_id}");
     assert!(!api.audit(&load(&elsewhere).config).passes);
     report(&api, &written.replace("tx_id", "id"));

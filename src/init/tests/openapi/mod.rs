@@ -2,6 +2,7 @@
 
 mod advice;
 mod forms;
+mod searches;
 
 use std::{collections::BTreeMap, path::Path};
 
