@@ -14,7 +14,7 @@ use super::{
     source::Span,
     stray,
     tree::{Entry, Kind, Node, Scalar},
-    words::{meant, one_of, quote},
+    words::{is_invisible, meant, one_of, quote},
 };
 
 /// Who writes `methods: all` or `scope: off` doesn't mean a method or a header of that name.
@@ -365,6 +365,11 @@ fn describe(kind: &Kind) -> &'static str {
     match kind {
         Kind::Scalar(scalar) if scalar.written.contains(":\u{a0}") => {
             "a single value, because a no-break space follows its `:`"
+        }
+        Kind::Scalar(scalar)
+            if scalar.written.split(':').skip(1).any(|it| it.starts_with(is_invisible)) =>
+        {
+            "a single value, because an invisible character follows its `:`"
         }
         Kind::Scalar(_) => "a single value",
         Kind::Sequence(_) => "a list",

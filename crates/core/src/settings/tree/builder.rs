@@ -5,6 +5,7 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, StrInput};
 use super::{
     Broken, Cause, Entry, Kind, Limits, Node, Scalar,
     anchors::{Anchors, merge},
+    spaces::unusual_space,
 };
 use crate::settings::source::{Place, Span};
 
@@ -58,8 +59,10 @@ impl<'input> Builder<'input> {
         match self.parser.next_event() {
             Some(Ok((event, span))) => Ok((event, (&span.start, &span.end).into())),
             Some(Err(error)) => {
-                Err(stray_character(self.text, error.marker().line())
-                    .unwrap_or_else(|| error.into()))
+                let line = error.marker().line();
+                let stray =
+                    unusual_space(self.text, line).or_else(|| stray_character(self.text, line));
+                Err(stray.unwrap_or_else(|| error.into()))
             }
             None => Ok((Event::StreamEnd, Span::at(Place { line: 1, column: 1 }))),
         }

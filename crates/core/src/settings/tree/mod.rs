@@ -3,6 +3,7 @@
 mod anchors;
 mod builder;
 mod escapes;
+mod spaces;
 
 use serde_json::Value;
 
