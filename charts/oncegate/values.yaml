@@ -79,7 +79,7 @@ config:
         # So that a lost response needs no person: see README.md.
         # receipts: { within: 23h, attempts: 5 }
         # expect_continue: true
-        # references: { order: /order_id }
+        # references: { order: /order_id, caller: scope }
     - name: everything-else
       match: { path_prefix: / }
       upstream: payments

@@ -29,7 +29,7 @@ routes:
     idempotency:
       namespace: adyen
       store_key: always
-      references: { order: /reference, amount: /amount/value }
+      references: { order: /reference, amount: /amount/value, caller: scope }
       # A retry must send the same credential: the API key, or basic authentication.
       scope: ["optional:X-Api-Key", "optional:Authorization"]
       key: { max_length: 64 }

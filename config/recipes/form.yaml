@@ -25,7 +25,7 @@ routes:
           X-Alpine-Target, X-October-Request-Handler, X-Server-Id, Upload-Metadata]
       in_progress: { wait: 30s } # the second click waits for the first
       replay_cookies: true # a browser reads only the response to its last click
-      references: { order: "form:order", amount: "form:amount" } # shows operators which payment it is
+      references: { order: "form:order", amount: "form:amount", caller: scope } # shows operators which payment it is
       store_key: always # lets operators find a payment, but a completed one only within the window
   # All other requests are only forwarded.
   - name: everything-else

@@ -10,7 +10,7 @@ routes:
     idempotency:
       namespace: graphql-orders
       store_key: always
-      references: { order: /variables/orderToPay, amount: /variables/amount }
+      references: { order: /variables/orderToPay, amount: /variables/amount, caller: scope }
       # After you replace an API key, its orders can be paid again. A verified claim avoids that.
       scope: [X-Api-Key]
       # Only the payment may use this variable. A query that used it would block the order.

@@ -10,7 +10,7 @@ routes:
     idempotency:
       namespace: graphql
       store_key: true
-      references: { order: /variables/orderId, amount: /variables/amount }
+      references: { order: /variables/orderId, amount: /variables/amount, caller: scope }
       scope: [X-Api-Key]
       key: { from: /variables/idempotencyKey }
       # Queries have no key, and pass unprotected.

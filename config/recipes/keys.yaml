@@ -15,7 +15,7 @@ routes:
       circuit_breaker: true
       fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       responses: { "428": release } # the client may repeat its key with the approval that the API asks for
-      references: { order: /order_id, amount: /amount } # shows operators which payment a key is
+      references: { order: /order_id, amount: /amount, caller: scope } # shows operators which payment a key is
       store_key: true # shows operators the key of a payment that needs a decision
   # All other requests are only forwarded.
   - name: everything-else

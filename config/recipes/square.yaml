@@ -17,7 +17,7 @@ routes:
     idempotency: &square
       namespace: square-payments
       store_key: always
-      references: { order: /reference_id, amount: /amount_money/amount }
+      references: { order: /reference_id, amount: /amount_money/amount, caller: scope }
       # A renewed access token is a new caller, so retry with the first token.
       scope: [Authorization]
       key: { from: /idempotency_key }
@@ -36,7 +36,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-refunds
-      references: { order: /payment_id, amount: /amount_money/amount }
+      references: { order: /payment_id, amount: /amount_money/amount, caller: scope }
       required: true
   - name: orders
     match: { path: "/v2/orders/{id}/pay" }
@@ -44,7 +44,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-orders
-      references: { order: "path:id" }
+      references: { order: "path:id", caller: scope }
       required: true
   - name: terminal-checkouts
     match: { path: /v2/terminals/checkouts }
@@ -52,7 +52,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-terminal-checkouts
-      references: { order: /checkout/reference_id, amount: /checkout/amount_money/amount }
+      references: { order: /checkout/reference_id, amount: /checkout/amount_money/amount, caller: scope }
       required: true
   - name: terminal-refunds
     match: { path: /v2/terminals/refunds }
@@ -60,7 +60,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-terminal-refunds
-      references: { order: /refund/payment_id, amount: /refund/amount_money/amount }
+      references: { order: /refund/payment_id, amount: /refund/amount_money/amount, caller: scope }
       required: true
   - name: gift-cards
     match: { path: /v2/gift-cards/activities }
@@ -68,7 +68,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-gift-cards
-      references: { request: /idempotency_key }
+      references: { request: /idempotency_key, caller: scope }
       required: true
   - name: subscriptions
     match: { path: /v2/subscriptions }
@@ -76,7 +76,7 @@ routes:
     idempotency:
       <<: *square
       namespace: square-subscriptions
-      references: { customer: /customer_id }
+      references: { customer: /customer_id, caller: scope }
       # Square needs no key here, and ignores one in a header. So a resend could subscribe twice.
       responses: { "503": unknown }
       unknown_outcome: reject
@@ -86,5 +86,5 @@ routes:
     idempotency:
       <<: *square
       namespace: square-invoices
-      references: { order: "path:id" }
+      references: { order: "path:id", caller: scope }
   - { name: rest, match: { path_prefix: / }, upstream: square }

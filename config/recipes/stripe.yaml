@@ -16,7 +16,7 @@ routes:
     idempotency: &stripe
       namespace: stripe
       store_key: always
-      references: { order: /metadata/order_id, amount: /amount/value }
+      references: { order: /metadata/order_id, amount: /amount/value, caller: scope }
       # A platform has one secret key for all accounts. One account must not get another's payout.
       scope: [Authorization, "optional:Stripe-Account", "optional:Stripe-Context"]
       # Stripe needs no key, and its SDK for PHP sends none by default. Such calls pass unprotected.
@@ -35,6 +35,6 @@ routes:
     errors: stripe
     idempotency:
       <<: *stripe
-      references: { order: "form:metadata[order_id]", amount: "form:amount" }
+      references: { order: "form:metadata[order_id]", amount: "form:amount", caller: scope }
       # In /v1, Stripe itself replays a 500, so it is stored.
       responses: { "400": release, "503": unknown }

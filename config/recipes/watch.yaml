@@ -11,7 +11,7 @@ routes:
       mode: watch
       scope: [X-Api-Key] # each caller has keys of its own
       namespace: charges # stays the same if you rename the route
-      references: { order: /order_id, amount: /amount } # shows operators which payment a key is
+      references: { order: /order_id, amount: /amount, caller: scope } # shows operators which payment a key is
       store_key: true # shows operators the key of a payment that needs a decision
   # All other requests are only forwarded.
   - name: everything-else

@@ -2,7 +2,7 @@
 //!
 //! Only the user knows whether such a statement is true, so it comes from `--allow` or from a "yes".
 
-use oncegate_core::settings::{Danger, Name};
+use oncegate_core::settings::{Danger, Name, meant};
 
 use super::{
     error::InitError,
@@ -50,9 +50,16 @@ const CURES: [(Name, &str); 5] = [
 ];
 
 /// Reads a value of `--allow`.
-pub(super) fn name(text: &str) -> Result<Name, &'static str> {
+pub(super) fn name(text: &str) -> Result<Name, String> {
     let found = Name::ALL.iter().copied().find(|name| name.as_str() == text);
-    found.ok_or("write one name that an error or a warning shows, like `scope-authorization`")
+    found.ok_or_else(|| {
+        let known: Vec<_> = Name::ALL.iter().map(|name| name.as_str()).collect();
+        match meant(text, &known) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "write one name that an error or a warning shows, like `scope-authorization`"
+                .to_owned(),
+        }
+    })
 }
 
 /// Asks for each statement that is not `given`, and fails at the first "no".

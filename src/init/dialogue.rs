@@ -99,7 +99,9 @@ impl Draft<'_> {
             let question = if kind == Kind::Form { &ORDER_OR_BUYER } else { &ORDER };
             self.reference("order", question, flags.order.as_deref(), is_asked)?;
         }
-        self.reference("amount", &AMOUNT, flags.amount.as_deref(), is_asked)
+        self.reference("amount", &AMOUNT, flags.amount.as_deref(), is_asked)?;
+        self.recipe.name_caller();
+        Ok(())
     }
 
     /// Asks the required questions for clients that send keys.

@@ -12,7 +12,7 @@ use super::{
     recipe::{self, FirstVerifier, Recipe},
     typed,
 };
-use crate::config;
+use crate::{config, verifier};
 
 /// A recipe with the answers so far, and examples in place of the others.
 pub(super) struct Draft<'a> {
@@ -21,6 +21,8 @@ pub(super) struct Draft<'a> {
     pub(super) ask: Ask<'a>,
     pub(super) recipe: Recipe,
     pub(super) verifier: Option<FirstVerifier>,
+    /// Those with which the routes of the file that exists check their callers.
+    pub(super) verifiers_of_file: Vec<verifier::Settings>,
     /// The parts of the scope, with commas between them.
     pub(super) caller: String,
     /// An upstream of the file that exists, in place of the recipe's.
@@ -64,6 +66,7 @@ impl<'a> Draft<'a> {
             ask,
             recipe,
             verifier: None,
+            verifiers_of_file: Vec::new(),
             caller: String::new(),
             upstream: None,
             host: None,
@@ -158,7 +161,7 @@ impl<'a> Draft<'a> {
                 if login::has_claim(caller) { None } else { mistake(caller, None) }
             })?);
         }
-        let verifier = arguments.login.verifier(caller.as_deref(), None, self.ask, |verifier| {
+        let verifier = arguments.login.verifier(caller.as_deref(), None, self, |verifier| {
             mistake(login::caller_question(verifier).example, Some(verifier))
         })?;
         if let Some(verifier) = &verifier {

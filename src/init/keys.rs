@@ -52,7 +52,7 @@ Write no if a key may be a secret, or if you must not store it. Keep them?",
 const KEEP_ORDERS: Question<'_> = Question {
     text: "\
 To find a completed, declined or resolved order, support needs `store_key: always`. The ledger then keeps
-each payment's method, path, key, order and amount until the key expires, and each operator can see them.
+each payment's method, path, key, order, amount and caller until the key expires, and each operator can see them.
 A `key_secret` encrypts all but the method and the path. You get one if you have none, and must back it up.
 Write no if a key may be a secret, or if you must not store it. Keep them?",
     example: "yes",
@@ -269,7 +269,7 @@ pub(super) fn answers(
     let given = arguments.caller.as_deref();
     let callers = api.map(Api::callers);
     let suggested = callers.as_ref().and_then(Callers::verifier);
-    let verifier = arguments.login.verifier(given, suggested, ask, |verifier| {
+    let verifier = arguments.login.verifier(given, suggested, draft, |verifier| {
         mistake(draft, [&upstream, &path, login::caller_question(verifier).example], Some(verifier))
     })?;
     let mistake = |caller: &str| mistake(draft, [&upstream, &path, caller], verifier.as_ref());

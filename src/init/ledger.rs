@@ -6,6 +6,7 @@ use clap::Args;
 use oncegate_core::settings::{Environment, one_of};
 
 use super::{
+    draft::Draft,
     error::InitError,
     files::{NewFiles, random},
     grammar,
@@ -207,17 +208,43 @@ pub(super) fn login_note(
     })
 }
 
-/// Whether an earlier `file` has left an embedded ledger in the `folder`, but no `key_secret`.
-pub(super) fn lacks_secret(folder: &Path, file: &Path) -> bool {
+/// Whether an earlier `file` has left the embedded ledger that the new one will use, but no `key_secret`.
+/// Without a `target`, that ledger is in the `folder`.
+pub(super) fn lacks_secret(folder: &Path, file: &Path, target: Option<Target>) -> bool {
+    let folder = match target {
+        None => folder.to_owned(),
+        Some(Target::Docker) => file.with_file_name(platform::DOCKER_DATA),
+        Some(Target::Helm) => return false,
+    };
     let secret = file.with_file_name(FirstStore::PRIVATE).join(FirstStore::KEY_SECRET);
     folder.join(FirstSite::LEDGER).exists() && !secret.exists()
 }
 
+/// The `site` of a new file. If its ledger `is_used` without a secret, one would change the id of each key.
+pub(super) fn with_key_secret<'a>(
+    draft: &mut Draft<'_>,
+    site: FirstSite<'a>,
+    is_used: bool,
+) -> FirstSite<'a> {
+    if !is_used {
+        return FirstSite { secret_use: site.secret_use.or(Some("")), ..site };
+    }
+    if !site.has_key_secret() {
+        draft.remark(
+            "the file has no `key_secret`, because its ledger exists and may have keys without one; a \
+             search then can't tell callers apart by a header or a cookie \
+             (docs/operations/change-a-scope-or-secret.md)",
+        );
+    }
+    site
+}
+
+/// Keeps the `key_secret` of an earlier file in this folder, because a ledger's keys may depend on it.
 pub(super) fn create_secrets(
     site: FirstSite<'_>,
     files: &mut NewFiles<'_>,
 ) -> Result<(), InitError> {
-    if site.has_key_secret() {
+    if site.has_key_secret() && !files.keep_secret(FirstStore::KEY_SECRET) {
         files.secret(FirstStore::KEY_SECRET, &random()?)?;
     }
     if site.has_answer_secret() {

@@ -1,13 +1,19 @@
 //! Asks how callers log in, and for the settings of their verifier.
 
+use std::{collections::BTreeSet, path::Path};
+
 use clap::Args;
+use http::Uri;
 
 use super::{
+    draft::Draft,
     error::InitError,
     grammar,
-    question::{Ask, Question},
+    question::{Ask, NONE, Question},
     recipe::FirstVerifier,
+    reuse,
 };
+use crate::verifier::{Jwks, Kind, Settings, Signer};
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Callers whose credentials change")]
@@ -117,19 +123,37 @@ impl Login {
     }
 
     /// `None` if a header identifies callers. `suggested` is a kind of verifier.
+    ///
+    /// One of the file that exists comes first, unless a flag describes another.
     pub(super) fn verifier(
         &self,
         caller: Option<&str>,
         suggested: Option<&'static str>,
-        ask: Ask<'_>,
+        draft: &Draft<'_>,
         mistake: impl Fn(&FirstVerifier) -> Option<String>,
     ) -> Result<Option<FirstVerifier>, InitError> {
+        let ask = draft.ask;
+        let mut fitting: Vec<_> =
+            draft.verifiers_of_file.iter().filter(|it| self.describes(it)).collect();
+        // No flag says "without a requirement".
+        if self.first_flag().is_some() && fitting.iter().any(|it| it.require.0.is_empty()) {
+            fitting.retain(|it| it.require.0.is_empty());
+        }
+        if !fitting.is_empty() && (self.first_flag().is_some() || caller.is_some_and(has_claim)) {
+            return reuse::choose(&fitting);
+        }
+        let suggested = suggested.or(fitting.first().map(|it| reuse::kind(it)));
         let kind = self.kind(caller, suggested, ask)?;
+        fitting.retain(|it| reuse::kind(it) == kind);
+        if let Some(reused) = reuse::choose(&fitting)? {
+            return Ok(Some(reused));
+        }
         let Some(questions) = self.questions(kind) else { return Ok(None) };
         // With a URL for its keys, any issuer passes until that question comes.
         let example = |it: &Question<'_>| it.example.replace(DISCOVERY, ISSUER.example);
         let settings = questions.iter().map(|(name, it, _)| (*name, example(it))).collect();
-        let mut verifier = FirstVerifier { kind, settings, require: self.require.clone() };
+        let require = self.require.clone();
+        let mut verifier = FirstVerifier { kind, settings, require, stands_for: None };
         if let Some(mistake) = mistake(&verifier) {
             return Err(InitError::Mistake { flag: "--require", mistake });
         }
@@ -147,6 +171,64 @@ impl Login {
         Ok(Some(discovering(verifier)))
     }
 
+    /// Whether the `verifier` has the value of each flag that was given.
+    fn describes(&self, verifier: &Settings) -> bool {
+        let url = verifier.kind.url();
+        let is_url = |text: &String| text.parse::<Uri>().is_ok_and(|it| url == Some(&it));
+        let has_audience = |all: &[String]| {
+            let is_listed = |it: &String| all.contains(it) || (all.is_empty() && it == NONE);
+            self.audience.as_ref().is_none_or(is_listed)
+        };
+        let has_values = match &verifier.kind {
+            Kind::Jwt(jwt) => {
+                let is_source = |text: &String| match &jwt.signer {
+                    Signer::Keys(Jwks::Url(_)) => is_url(text),
+                    Signer::Keys(Jwks::File(path)) => path == Path::new(text),
+                    Signer::Keys(Jwks::Discovery(_)) => text == DISCOVERY,
+                    Signer::Secrets(_) => false,
+                };
+                self.issuer.as_ref().is_none_or(|it| jwt.issuers.contains(it))
+                    && self.jwks.as_ref().is_none_or(is_source)
+                    && has_audience(&jwt.audiences)
+            }
+            Kind::Introspection(own) => {
+                self.introspection.as_ref().is_none_or(is_url)
+                    && self.client_id.as_ref().is_none_or(|it| *it == own.client_id)
+                    && has_audience(&own.audiences)
+            }
+            Kind::ForwardAuth(_) => {
+                self.forward_auth.as_ref().is_none_or(is_url) && self.audience.is_none()
+            }
+            Kind::Webhook(_) => false,
+        };
+        let required: BTreeSet<_> = self.require.iter().collect();
+        has_values
+            && self.kind_of_flags().is_none_or(|kind| kind == reuse::kind(verifier))
+            && (required.is_empty() || required == verifier.require.0.iter().collect())
+    }
+
+    fn kind_of_flags(&self) -> Option<&'static str> {
+        if self.issuer.is_some() || self.jwks.is_some() {
+            Some("jwt")
+        } else if self.introspection.is_some() || self.client_id.is_some() {
+            Some("introspection")
+        } else {
+            self.forward_auth.as_ref().map(|_| "forward_auth")
+        }
+    }
+
+    /// The error for a verifier whose kind nobody has named.
+    fn without_kind(&self) -> InitError {
+        let (flag, needed) = if self.audience.is_some() {
+            (AUDIENCE.flag, "--issuer for JWTs, or --introspection for opaque tokens")
+        } else if self.require.is_empty() {
+            return InitError::Unanswered(KIND.flag);
+        } else {
+            ("--require", KIND.flag)
+        };
+        InitError::Mistake { flag, mistake: format!("belongs to a verifier, so it needs {needed}") }
+    }
+
     fn kind(
         &self,
         caller: Option<&str>,
@@ -155,12 +237,8 @@ impl Login {
     ) -> Result<&'static str, InitError> {
         let needs_verifier =
             self.audience.is_some() || !self.require.is_empty() || caller.is_some_and(has_claim);
-        if self.issuer.is_some() || self.jwks.is_some() {
-            return Ok("jwt");
-        } else if self.introspection.is_some() || self.client_id.is_some() {
-            return Ok("introspection");
-        } else if self.forward_auth.is_some() {
-            return Ok("forward_auth");
+        if let Some(kind) = self.kind_of_flags() {
+            return Ok(kind);
         } else if caller.is_some() && !needs_verifier {
             return Ok("header");
         }
@@ -170,7 +248,11 @@ impl Login {
             (!kinds.contains(&answer)).then(|| format!("write one of: {}", kinds.join(", ")))
         });
         // Without a terminal and without a sign of a verifier, only `--caller` is missing.
-        let answer = if needs_verifier { answer? } else { answer.unwrap_or_default() };
+        let answer = match answer {
+            Err(InitError::Unanswered(_)) if needs_verifier => return Err(self.without_kind()),
+            answer if needs_verifier => answer?,
+            answer => answer.unwrap_or_default(),
+        };
         Ok(KINDS.into_iter().find(|kind| *kind == answer).unwrap_or("header"))
     }
 

@@ -62,7 +62,7 @@ pub(super) fn add(draft: &mut Draft<'_>) -> Result<(), InitError> {
         draft.note(
             "each route looks for the order in the same place; if the requests of a path name something \
              else, as captures and refunds often name the charge, give its route a reference of its own, like \
-             `references: { charge: /charge }`, or each search is incomplete",
+             `references: { charge: /charge, caller: scope }`, or each search is incomplete",
         );
     }
     draft.recipe.set_routes(&routes);

@@ -16,7 +16,6 @@ use crate::openapi::Api;
 #[expect(clippy::struct_excessive_bools, reason = "they are flags of the command line")]
 pub(super) struct Outcome {
     /// Your API records each `Idempotency-Receipt` with its payment. Then payments run exactly once.
-    /// Also writes a `key_secret`, in `private` next to the new file.
     #[arg(long)]
     pub(super) receipts: bool,
     /// You guarantee that your API itself runs each key only once for this long, like `24h`, on every

@@ -39,8 +39,9 @@ can't return to shadow mode while it has keys (docs/guide/production-checklist.m
 pub(super) const OPENAPI_NOTE: &str = "note: `check --openapi` fails until you switch to \
                                        protection, because shadow mode protects no operation\n";
 
-const UNVERIFIED: &str = "shadow mode also forwards the requests that fail the verifier, so your \
-                          API must keep its own check until the switch";
+const UNVERIFIED: &str = "your API must keep its own check for good, because shadow mode also \
+                          forwards the requests that fail the verifier, and unprotected ones are \
+                          never verified";
 
 const BEFORE_THE_SWITCH: &str = "\
 before that, read docs/guide/production-checklist.md#switch-to-protection, because a route

@@ -60,25 +60,25 @@ fn keeping<'a>(order: &'a str, answer: &'a str) -> [(&'a str, &'a str); 4] {
 }
 
 #[test]
-fn only_a_dialogue_with_an_order_is_offered_to_keep_it_with_a_new_secret() {
-    for (talk, keeps, has_secret, is_noted) in [
-        (&keeping("/id\n", "\n")[..], true, true, false),
-        (&keeping("/id\n", "no\n"), false, false, true),
-        (&keeping("\n", "\n"), false, false, false),
-        (&[("", "/id\n\n\n\n")], true, true, false),
-        (&[("", "/id\n\n\nno\n")], false, false, true),
+fn only_a_dialogue_with_an_order_is_offered_to_keep_it() {
+    for (talk, keeps, is_noted) in [
+        (&keeping("/id\n", "\n")[..], true, false),
+        (&keeping("/id\n", "no\n"), false, true),
+        (&keeping("\n", "\n"), false, false),
+        (&[("", "/id\n\n\n\n")], true, false),
+        (&[("", "/id\n\n\nno\n")], false, true),
     ] {
         let home = Home::new();
         let (said, file) = converse(&home, KEYS, talk);
         assert_eq!(file.contains("store_key: always"), keeps, "{talk:?}");
-        assert_eq!(file.contains("\nkey_secret: "), has_secret, "{talk:?}");
-        assert_eq!(home.path().join("private/key-secret").exists(), has_secret, "{talk:?}");
+        assert!(file.contains("\nkey_secret: "), "{talk:?}");
+        assert!(home.path().join("private/key-secret").exists(), "{talk:?}");
         assert_eq!(said.contains(NOT_FOUND), is_noted, "{said}");
     }
     let (said, file) =
         with_flags("--recipe keys --path /a --caller X-Secret --order /id --amount /sum");
     assert!(said.contains(NOT_FOUND), "{said}");
-    assert!(file.contains("store_key: true") && !file.contains("key_secret"), "{file}");
+    assert!(file.contains("store_key: true"), "{file}");
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_form_without_an_order_can_show_operators_its_buyer() {
     let (said, file) = converse(&Home::new(), flags, &[("", "form:customer\n\n")]);
     assert!(said.contains("identifies the buyer. Operators will see"), "{said}");
     assert!(!said.contains("names a payer") && !said.contains("[reference-"), "{said}");
-    assert!(file.contains(r#"references: { order: "form:customer" }"#), "{file}");
+    assert!(file.contains(r#"references: { order: "form:customer", caller: scope }"#), "{file}");
     assert!(file.contains("a completed one only within the window"), "{file}");
 }
 

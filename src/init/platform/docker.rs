@@ -24,7 +24,7 @@ use crate::{
 const IMAGE_USER: (u32, u32) = (65532, 65532);
 
 /// The folder of an embedded ledger, next to the configuration.
-const DATA: &str = "oncegate-data";
+pub(in crate::init) const DATA: &str = "oncegate-data";
 
 /// The place of the new files on the host.
 struct Host {
@@ -129,9 +129,11 @@ impl Host {
     fn has_earlier_token(&self, files: &NewFiles<'_>) -> bool {
         let is_readable = |path: &Path| path.metadata().is_ok_and(|it| it.uid() == self.user.0);
         let is_earlier = |secret: &Path| !files.created().iter().any(|it| it == secret);
+        let earlier: Vec<_> = files.secrets().filter(|it| is_earlier(it)).collect();
         files.has_only_own_secrets()
             && is_readable(&files.private())
-            && files.secrets().find(|it| is_earlier(it)).is_some_and(is_readable)
+            && !earlier.is_empty()
+            && earlier.into_iter().all(is_readable)
     }
 
     /// Keeps the folder of an earlier file, because its keys must not be forgotten.

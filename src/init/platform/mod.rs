@@ -9,8 +9,8 @@ use std::{fs, path::Path};
 
 use clap::ValueEnum;
 
-pub(super) use self::chart::Chart;
 use self::needs::Needs;
+pub(super) use self::{chart::Chart, docker::DATA as DOCKER_DATA};
 use super::{error::InitError, files::NewFiles, printout::Printout, recipe::FirstStore};
 use crate::config::Setup;
 

@@ -15,7 +15,7 @@ use super::{
     allow::Merged,
     edit::Edit,
     mode,
-    names::{self, free},
+    names::{self, Reused, free},
     outage,
     place::{ELSEWHERE, place_of},
     site::{self, FirstSite, FirstStore, KEEP},
@@ -27,6 +27,7 @@ use crate::{
     config::{MAX_FILE, RouteModel, Setup, UpstreamModel, render_errors},
     gateway::proxy::Forwarding,
     init::consent::Findings,
+    verifier,
 };
 
 /// A valid configuration file.
@@ -91,6 +92,15 @@ impl<'a> Existing<'a> {
             .collect()
     }
 
+    /// Those that a route uses. That of `admin.sso` is for operators, and must not let them pay.
+    pub(crate) fn verifiers(&self) -> Vec<verifier::Settings> {
+        let routes = self.setup.routes.iter();
+        let rules = routes.filter_map(|it| it.idempotency.as_ref().or(it.watched.as_ref()));
+        let names: Vec<_> = rules.filter_map(|it| Some(it.verifier.as_ref()?.name())).collect();
+        let used = self.setup.verifiers.iter().filter(|it| names.contains(&it.name()));
+        used.map(|it| it.settings().clone()).collect()
+    }
+
     pub(crate) fn has_proxies(&self) -> bool {
         !self.setup.listen.trusted_proxies.networks.is_empty()
     }
@@ -112,13 +122,13 @@ impl<'a> Existing<'a> {
         self.setup.upstreams.iter().any(|old| !new.iter().any(|new| can_stand_for(old, new)))
     }
 
-    /// `upstream` names one of the file, in place of the recipe's. The new routes only match a `host`.
+    /// The new routes only match a `host`.
     /// If `is_shadow`, they are watched, and the notes also cover the time after the switch.
     pub(crate) fn addition(
         &self,
         mut recipe: Recipe,
         site: FirstSite<'_>,
-        upstream: Option<&str>,
+        reused: Reused<'_>,
         host: Option<&str>,
         is_shadow: bool,
     ) -> Result<Addition, String> {
@@ -138,7 +148,7 @@ impl<'a> Existing<'a> {
         }
         let mut new = recipe.load(self.environment).map_err(|errors| render_errors(&errors))?;
         let same = self.setup.upstreams.iter().find(|old| can_stand_for(old, &new.upstreams[0]));
-        let upstream = upstream.or(same.map(|it| &*it.name));
+        let upstream = reused.upstream.or(same.map(|it| &*it.name));
         if new.routes.last().is_some_and(|last| self.has_rest(last, upstream)) {
             recipe.remove_rest();
             new.config.routes.pop();
@@ -149,7 +159,10 @@ impl<'a> Existing<'a> {
             addition.notes += "note: add `errors: html` to the other routes of your shop, or buyers \
                                get JSON while it is down\n";
         }
-        names::rename(&mut recipe, &new, &self.setup, upstream);
+        if reused.verifier.is_some() {
+            recipe.remove_section("verifiers");
+        }
+        names::rename(&mut recipe, &new, &self.setup, Reused { upstream, ..reused });
         for variable in [FirstVerifier::CLIENT_SECRET, FirstVerifier::WEBHOOK_SECRET] {
             let free = free(variable, '_', |name| self.text.contains(name));
             addition.needs_restart |= recipe.text.contains(variable);

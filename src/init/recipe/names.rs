@@ -9,9 +9,17 @@ use super::{
 };
 use crate::{config::Setup, gateway::NamedVerifier};
 
+/// The names of the parts of a file that take the place of a recipe's.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reused<'a> {
+    pub(crate) upstream: Option<&'a str>,
+    pub(crate) verifier: Option<&'a str>,
+}
+
 /// Gives the parts of the `recipe`, which says `new`, names that the `file` doesn't have. Only the
-/// `upstream` and the namespace of the same orders are shared.
-pub(super) fn rename(recipe: &mut Recipe, new: &Setup, file: &Setup, upstream: Option<&str>) {
+/// `reused` ones and the namespace of the same orders are shared.
+pub(super) fn rename(recipe: &mut Recipe, new: &Setup, file: &Setup, reused: Reused<'_>) {
+    let Reused { upstream, verifier } = reused;
     let shared = new.routes.iter().filter_map(|route| {
         Some((&*order_rules(route)?.namespace, shared_namespace(file, route, upstream)?))
     });
@@ -22,6 +30,7 @@ pub(super) fn rename(recipe: &mut Recipe, new: &Setup, file: &Setup, upstream: O
             let is_taken = |it: &str| old.contains(it) || (it != *name && new.contains(it));
             let reused = match *setting {
                 "upstream" => upstream,
+                "verifier" => verifier,
                 "namespace" => shared.get(name).copied(),
                 _ => None,
             };

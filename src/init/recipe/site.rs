@@ -17,7 +17,7 @@ pub(crate) struct FirstSite<'a> {
     pub(crate) folder: &'a Path,
     /// `None` for an embedded ledger.
     pub(crate) store: Option<&'a FirstStore>,
-    /// Why even an embedded ledger needs a `key_secret`, as the end of its comment.
+    /// Gives even an embedded ledger a `key_secret`. It is the end of that setting's comment, and can be empty.
     pub(crate) secret_use: Option<&'a str>,
     /// Replayed cookies also need `answer_secrets`.
     pub(crate) has_cookies: bool,

@@ -97,6 +97,13 @@ impl Recipe {
         }
     }
 
+    /// Removes the setting `name`, with all that is indented below it.
+    pub(super) fn remove_section(&mut self, name: &str) {
+        if let Some(line) = self.edited_line(name) {
+            self.text.replace_range(line.start..self.end_of(line), "");
+        }
+    }
+
     /// Adds `lines` after the one-line setting `name`, with its indentation.
     pub(crate) fn add_after(&mut self, name: &str, lines: &str) {
         if let Some(line) = self.edited_line(name) {
@@ -290,6 +297,15 @@ impl Recipe {
             all.insert(index, format!("{name}: {}", literal(source)));
         }
         self.text.replace_range(self.value(line), &format!("{{ {} }}", all.join(", ")));
+    }
+
+    /// Adds the caller to the references, if there are any, so that a search tells the same order number of
+    /// two callers apart.
+    pub(crate) fn name_caller(&mut self) {
+        let has_references = self.references().is_some_and(|(_, all)| !all.is_empty());
+        if has_references && self.get("scope").is_some_and(|scope| scope != "none") {
+            self.set_reference("caller", Some("scope"));
+        }
     }
 
     /// The recipe from its upstreams on.

@@ -10,6 +10,8 @@ pub(crate) struct FirstVerifier {
     pub(crate) kind: &'static str,
     pub(crate) settings: Vec<(&'static str, String)>,
     pub(crate) require: Vec<(String, String)>,
+    /// The name of a verifier of the file that exists. Then `settings` are examples, and are not written.
+    pub(crate) stands_for: Option<String>,
 }
 
 /// An environment that has the secret of a client or a webhook, which users only set before the start.

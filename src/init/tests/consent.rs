@@ -88,6 +88,13 @@ fn no_secret_exists_while_a_question_waits() {
 }
 
 #[test]
+fn a_mistyped_name_gets_the_nearest_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let error = talk(&folder.path().join("new.yaml"), "--allow scope-authorisation", &[]).1;
+    assert_has(&error.unwrap_err(), &["did you mean `scope-authorization`?"]);
+}
+
+#[test]
 fn a_name_is_taken_only_if_it_has_an_effect() {
     let keys = "--path /pay --caller X-Api-Key";
     for (flags, name, is_taken) in [

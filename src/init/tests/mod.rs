@@ -14,6 +14,8 @@ mod production;
 mod proxies;
 mod recipes;
 mod resend_500;
+mod reuse;
+mod secrets;
 mod shadow;
 mod stores;
 mod targets;
@@ -84,7 +86,11 @@ fn no_flag_of_a_verifier_is_ignored() {
     let without_audience = "--issuer i --jwks https://id.test/a --audience none --caller claim:sub";
     for (flags, wanted) in [
         ("--caller claim:sub", "--forward-auth is missing"),
-        ("--caller X-Secret --require scope=pay", "--forward-auth is missing"),
+        ("--caller X-Secret --require scope=pay", "--require: belongs to a verifier"),
+        (
+            "--caller claim:sub --audience a",
+            "--audience: belongs to a verifier, so it needs --issuer",
+        ),
         ("--issuer https://id.example.com --audience a", "--issuer: that is only an example"),
         ("--issuer i --audience a", "--jwks: `i` is no URL"),
         ("--issuer https://id.test --audience a --caller claim:sub", "audience: \"a\"\n"),
@@ -111,7 +117,6 @@ fn the_choice_for_lost_responses_reaches_each_protected_route() {
         let text = init(flags, typed);
         let routes = text.matches("idempotency:").count();
         assert!(routes > 0, "{text}");
-        assert_eq!(text.contains("key_secret:"), receipts, "{text}");
         for (setting, is_set) in [
             ("receipts: { within: 23h, attempts: 5 }", receipts),
             ("expect_continue: true", expect_continue),
@@ -139,7 +144,8 @@ fn init_in(folder: &Path, flags: &str) -> Result<String, InitError> {
 
 /// A file of `init` that loads without its folder of secrets.
 fn portable(flags: &str) -> String {
-    init(flags, &[]).replace("${file:private/admin-token}", "0123456789abcdef0123")
+    let text = init(flags, &[]).replace("${file:private/admin-token}", "0123456789abcdef0123");
+    text.replace("${file:private/key-secret}", &"0123456789abcdef".repeat(2))
 }
 
 fn names_in(folder: &Path) -> Vec<String> {

@@ -217,7 +217,7 @@ fn the_installed_file_has_what_init_writes() {
     // A service has no folder of its own to start in.
     let text = text.replace("charges", "payments").replace(FOLDER, "/var/lib/oncegate");
     // An upgrade replaces an unedited file, and must not let a key run again that was stored before.
-    let text = text.replace("responses: { \"428\"", "# ");
+    let text = text.replace("responses: { \"428\"", "# ").replace("key_secret: ", "# ");
     let [installed, written] = [include_str!("../../../config/oncegate.yaml"), &text]
         .map(|text| text.replace("${file:private/admin-token}", "0123456789abcdef0123"))
         .map(|text| Setup::parse("", text.as_bytes(), &BTreeMap::new()).unwrap().config);
@@ -273,7 +273,7 @@ fn the_dialogue_of_an_order_refuses_each_answer_that_could_pay_twice_or_never() 
         r#"key: { from: "path:id", client_key: ignore }"#,
         r#"responses: { "400": release, "402": release, "405": release, "#,
         "- { status: 2xx, body: { /state: declined }, then: release }",
-        r#"references: { order: "path:id", amount: "query:sum" }"#,
+        r#"references: { order: "path:id", amount: "query:sum", caller: scope }"#,
         "verifier: callers",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");

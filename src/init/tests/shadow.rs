@@ -157,7 +157,7 @@ fn a_verifier_comes_with_the_note_that_shadow_mode_does_not_enforce_it() {
         ("--path /pay --caller X-Auth --shadow", false),
     ] {
         let [_, printed, _] = init(flags, &[]);
-        assert_eq!(printed.contains("must keep its own check"), has_note, "{flags}: {printed}");
+        assert_eq!(printed.contains("keep its own check for good"), has_note, "{flags}: {printed}");
     }
 }
 

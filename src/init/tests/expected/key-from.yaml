@@ -50,7 +50,7 @@ routes:
         - { status: 3xx, header: { Nothing-Paid: "true" }, then: release }
         - { status: 4xx, header: { Nothing-Paid: "true" }, then: release }
       retention: { completed: 90d, unknown: never } # after that, an order can be paid again
-      references: { order: "path:cart" } # shows operators which payment a key is
+      references: { order: "path:cart", caller: scope } # shows operators which payment a key is
       store_key: always # lets operators find a payment, also a completed one
   # All other requests are only forwarded.
   - name: everything-else

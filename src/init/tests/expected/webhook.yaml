@@ -12,6 +12,9 @@ ledger:
   kind: embedded # keys and responses are in a file; several gateways need a shared store
   embedded: { path: /srv/oncegate/oncegate.redb }
 
+# Back this secret up: without it, the stored keys are lost.
+key_secret: "${file:private/key-secret}" # keeps others from guessing keys
+
 upstreams:
   api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
 
