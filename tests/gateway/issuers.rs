@@ -66,6 +66,29 @@ async fn an_optional_claim_of_another_shape_is_not_taken_for_an_absent_one() {
 }
 
 #[tokio::test]
+async fn without_a_verifier_a_renewed_token_gets_no_replay_and_does_not_pay_again() {
+    let api = Upstream::scripted(|received| match received.header("authorization") {
+        Some("Bearer expired") => answer("401 Unauthorized", "", ""),
+        _ => answer("201 Created", "", "paid"),
+    });
+    let rules = "scope: none, key: { format: uuid }, fingerprint: { headers: [Authorization] }";
+    let config = Config { rules: rules.into(), ..Config::to(api.address) }.allow("scope-none");
+    let (gateway, _home) = Gateway::start(&config).await;
+    let pay = async |key: &str, token: &str| {
+        let request = post(key).without("X-Api-Key");
+        gateway.ask(&request.header("Authorization", format!("Bearer {token}"))).await
+    };
+    let key = "3f0c1d52-7b6e-4c1a-9d43-5e8f2a6b7c90";
+
+    assert_eq!(pay(key, "expired").await.status, 401);
+    assert_eq!(pay(key, "first").await.status, 201);
+    assert!(pay(key, "first").await.is_replay());
+    assert_eq!(pay(key, "renewed").await.code(), "key-reused");
+    assert_eq!(pay("order-1", "first").await.status, 400);
+    assert_eq!(api.count(), 2);
+}
+
+#[tokio::test]
 async fn a_scope_that_does_not_tell_callers_apart_is_refused() {
     let (api, home) = (Upstream::start(), Home::new());
     for (scope, warning) in [
