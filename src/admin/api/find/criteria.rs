@@ -6,7 +6,7 @@ use oncegate_core::domain::{IdempotencyKey, KeyRules, Note, References};
 use oncegate_ledger::Entry;
 
 use super::{
-    matched::{Fit, Matched, Rank},
+    matched::{Fit, Matched, Rank, trim},
     near::{Likeness, Loose},
 };
 use crate::admin::{Directory, is_listed_apart};
@@ -46,11 +46,6 @@ pub(super) enum Paid {
     Success,
     /// A form gets one after a payment, but also after a refusal.
     Redirect,
-}
-
-/// Ignores the white space that orders ignore.
-pub(super) fn trim(text: &str) -> &str {
-    text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}')
 }
 
 /// Whether the key has the last response of its request, and that can follow a payment.

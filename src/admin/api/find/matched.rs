@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use super::criteria::trim;
 use crate::admin::{FORWARDED_KEY, ORDER, is_listed_apart};
 
 /// The values of one key that equal the text.
@@ -33,6 +32,11 @@ pub(super) enum Rank {
     Beside,
     /// It is only an amount or the caller. Such a key is no match.
     Apart,
+}
+
+/// Ignores the white space that orders ignore.
+pub(super) fn trim(text: &str) -> &str {
+    text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}')
 }
 
 // === impl Matched ===

@@ -106,7 +106,7 @@ fn criteria(body: &Value, api: &Api) -> Result<Criteria, Problem> {
     let text = text.ok_or_else(|| {
         Problem::bad_request("the body must be an object whose only member is the string `text`")
     })?;
-    match criteria::trim(text) {
+    match matched::trim(text) {
         "" => Err(Problem::bad_request("the text is empty; write a key or a reference")),
         text if text.len() > MAX => Err(Problem::bad_request(format_args!(
             "the text is too long; no key or reference has more than {MAX} bytes"
