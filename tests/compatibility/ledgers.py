@@ -191,13 +191,17 @@ def take_over(ledger: Ledger, gateway: Gateway) -> None:
 
 
 def search(ledger: Ledger, gateway: Gateway) -> None:
-    """Finds the keys of the route `named` by their common reference, and two of them by their names."""
+    """Shows the keys of the route `named` with their amount, and finds two of them by their names."""
     named = (case for case in cases_of(ledger.folder) if case["route"] == "named")
     ids = {case["key"]: case["shown"]["id"] for case in named if ending(case["key"]) != "erased"}
-    for text, keys in ((str(AMOUNT), ids), *((key, [key]) for key in ("paid", "encrypted.paid"))):
-        matches = (line["match"] for line in gateway.find(text) if "match" in line)
+    for key_id in ids.values():
+        shown = gateway.operate(f"/api/v1/keys/{key_id}")[1]
+        assert shown["references"]["amount"] == str(AMOUNT), shown
+    assert gateway.find(str(AMOUNT))[-1]["end"]["apart"]
+    for key in ("paid", "encrypted.paid"):
+        matches = (line["match"] for line in gateway.find(key) if "match" in line)
         found = {it["id"] for it in matches if it["route"] == "named"}
-        assert found == {ids[key] for key in keys}, (text, found, ids)
+        assert found == {ids[key]}, (key, found, ids)
 
 
 def pass_marks_on(ledger: Ledger, gateway: Gateway) -> None:
