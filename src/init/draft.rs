@@ -161,7 +161,8 @@ impl<'a> Draft<'a> {
                 if login::has_claim(caller) { None } else { mistake(caller, None) }
             })?);
         }
-        let verifier = arguments.login.verifier(caller.as_deref(), None, self, |verifier| {
+        let (given, of_file) = (caller.as_deref(), &self.verifiers_of_file);
+        let verifier = arguments.login.verifier(given, None, of_file, self.ask, |verifier| {
             mistake(login::caller_question(verifier).example, Some(verifier))
         })?;
         if let Some(verifier) = &verifier {

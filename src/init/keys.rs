@@ -269,7 +269,8 @@ pub(super) fn answers(
     let given = arguments.caller.as_deref();
     let callers = api.map(Api::callers);
     let suggested = callers.as_ref().and_then(Callers::verifier);
-    let verifier = arguments.login.verifier(given, suggested, draft, |verifier| {
+    let of_file = &draft.verifiers_of_file;
+    let verifier = arguments.login.verifier(given, suggested, of_file, ask, |verifier| {
         mistake(draft, [&upstream, &path, login::caller_question(verifier).example], Some(verifier))
     })?;
     let mistake = |caller: &str| mistake(draft, [&upstream, &path, caller], verifier.as_ref());

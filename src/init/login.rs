@@ -6,7 +6,6 @@ use clap::Args;
 use http::Uri;
 
 use super::{
-    draft::Draft,
     error::InitError,
     grammar,
     question::{Ask, NONE, Question},
@@ -124,17 +123,16 @@ impl Login {
 
     /// `None` if a header identifies callers. `suggested` is a kind of verifier.
     ///
-    /// One of the file that exists comes first, unless a flag describes another.
+    /// One `of_file` comes first, unless a flag describes another.
     pub(super) fn verifier(
         &self,
         caller: Option<&str>,
         suggested: Option<&'static str>,
-        draft: &Draft<'_>,
+        of_file: &[Settings],
+        ask: Ask<'_>,
         mistake: impl Fn(&FirstVerifier) -> Option<String>,
     ) -> Result<Option<FirstVerifier>, InitError> {
-        let ask = draft.ask;
-        let mut fitting: Vec<_> =
-            draft.verifiers_of_file.iter().filter(|it| self.describes(it)).collect();
+        let mut fitting: Vec<_> = of_file.iter().filter(|it| self.describes(it)).collect();
         // No flag says "without a requirement".
         if self.first_flag().is_some() && fitting.iter().any(|it| it.require.0.is_empty()) {
             fitting.retain(|it| it.require.0.is_empty());
