@@ -50,6 +50,8 @@ async fn gateways_write_back_what_a_failover_has_lost(kind: Kind) {
         "{line}"
     );
     assert!(plan.command(&["doctor"]).await.1.contains("`verify` fits"));
+    let watching = plan.with(|config| config.rules("mode: watch"));
+    assert!(watching.command(&["doctor"]).await.1.contains("`verify` fits"));
 }
 
 async fn a_new_gateway_passes_over_an_old_primary_that_returns(kind: Kind) {
