@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -24,6 +24,9 @@ const TEST_HEALTH: &str = "the health check, because a failing one refuses all p
 
 /// Another user's file would be closed to the gateway.
 const CREATE_LEDGER: &str = "create the ledger once, as the gateway's user";
+
+/// Where a command without `--admin` looks for the gateway.
+const USUAL_ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9090);
 
 /// What the new routes do at first.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,12 +74,15 @@ impl Next {
             private: file.with_file_name(FirstStore::PRIVATE),
             written: shell_word(&file.to_string_lossy()),
             start,
-            admin: admin
-                .map(on_this_machine)
-                .map(|it| format!(" --admin {}", shell_word(&format!("http://{it}"))))
-                .unwrap_or_default(),
+            admin: admin.map(admin_option).unwrap_or_default(),
             target,
         }
+    }
+
+    /// Lets the commands reach a gateway whose file has this admin address.
+    pub(super) fn with_admin(self, address: SocketAddr) -> Self {
+        let is_usual = on_this_machine(address) == USUAL_ADMIN;
+        Self { admin: if is_usual { String::new() } else { admin_option(address) }, ..self }
     }
 
     pub(super) fn is_shadow(&self) -> bool {
@@ -221,7 +227,7 @@ an operator's commands need the token:
         site: FirstSite<'_>,
         mut notes: String,
     ) -> String {
-        let Self { program, file, .. } = self;
+        let Self { program, file, admin, .. } = self;
         let mut steps = addition.edits.clone();
         let word = |path: &Path| shell_word(&path.to_string_lossy());
         let secrets = addition.secrets.iter().map(|name| self.private.join(name));
@@ -246,7 +252,7 @@ an operator's commands need the token:
         steps.push(if addition.needs_restart {
             format!("Check the file. Then stop each gateway, and start it with the new variable:\n\n  {check}\n")
         } else {
-            format!("Check the file, and reload each gateway:\n\n  {check}\n  {program} reload\n")
+            format!("Check the file, and reload each gateway:\n\n  {check}\n  {program} reload{admin}\n")
         });
         for (usual, free) in &addition.variables {
             notes = notes.replace(usual, free);
@@ -288,6 +294,10 @@ an operator's commands need the token:
 "
         )
     }
+}
+
+fn admin_option(address: SocketAddr) -> String {
+    format!(" --admin {}", shell_word(&format!("http://{}", on_this_machine(address))))
 }
 
 /// Where a command reaches a gateway that listens on `address`.

@@ -1,6 +1,6 @@
 //! Finds the edits that add a recipe to a file, and checks their result. It never changes the file.
 
-use std::{cmp::Reverse, collections::BTreeSet, path::Path};
+use std::{cmp::Reverse, collections::BTreeSet, net::SocketAddr, path::Path};
 
 use oncegate_core::{
     settings::{
@@ -99,6 +99,10 @@ impl<'a> Existing<'a> {
         let names: Vec<_> = rules.filter_map(|it| Some(it.verifier.as_ref()?.name())).collect();
         let used = self.setup.verifiers.iter().filter(|it| names.contains(&it.name()));
         used.map(|it| it.settings().clone()).collect()
+    }
+
+    pub(crate) fn admin(&self) -> SocketAddr {
+        self.setup.admin.address
     }
 
     pub(crate) fn has_proxies(&self) -> bool {

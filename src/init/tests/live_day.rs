@@ -61,6 +61,19 @@ fn several_paths_with_an_order_come_with_the_note_about_refunds() {
 }
 
 #[test]
+fn the_steps_for_a_new_path_reach_the_admin_address_of_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("new.yaml");
+    talk(&file, &format!("{API} {KEYS} --admin 0.0.0.0:9191"), &[]).1.unwrap();
+
+    let flags = format!("{} --shadow", KEYS.replace("/pay", "/payouts"));
+    let steps = talk(&file, &flags, &[]).1.unwrap();
+
+    let admin = "--admin http://127.0.0.1:9191";
+    assert_has(&steps, &[&format!("reload {admin}"), &format!("report {admin}")]);
+}
+
+#[test]
 fn a_repeated_command_first_says_how_to_add_a_path_and_that_works() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("new.yaml");
