@@ -105,8 +105,8 @@ function show(report) {
     sum(report.possible_duplicates) > 0 &&
       count(
         report.possible_duplicates,
-        ["retry ran again as another caller", "retries ran again as another caller"],
-        `The key was the same, but the scope had changed. ${OWN_REQUESTS}`,
+        ["request may be a retry that ran again", "requests may be retries that ran again"],
+        `The key was the same, but the scope was another. Two callers may also have chosen one key. ${OWN_REQUESTS}`,
         "If credentials change between retries, use a `verifier`.",
       ),
     watched.length > 0 &&

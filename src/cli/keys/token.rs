@@ -69,7 +69,7 @@ impl Token {
     /// What to do if the gateway refuses it.
     pub(super) fn remedy(&self) -> String {
         match self {
-            Self::Missing => format!("set {VARIABLE}"),
+            Self::Missing => format!("set {VARIABLE}, or name the token's file in {FILE_VARIABLE}"),
             Self::Variable(_) if file().is_some() => format!(
                 "correct {VARIABLE}, or reload the gateway with SIGHUP if the file in \
                  {FILE_VARIABLE} has changed"
