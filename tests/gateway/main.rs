@@ -123,6 +123,7 @@ mod verifier_calls;
 mod watch;
 mod watch_costs;
 mod watch_log;
+mod watch_overlaps;
 mod watch_retries;
 mod webhook_senders;
 mod webhooks;

@@ -45,9 +45,11 @@ impl Watch for Embedded {
             if let Some(earlier) = value {
                 return Ok(Some(match earlier.stored {
                     Stored::Completed(record) => Entry::completed(key, &record).into(),
-                    intent @ Stored::Intent { .. } => {
-                        Earlier { fingerprint: intent.into_fingerprint(), response: None }
-                    }
+                    intent @ Stored::Intent { .. } => Earlier {
+                        fingerprint: intent.into_fingerprint(),
+                        response: None,
+                        ended_at: None,
+                    },
                 }));
             }
             if self.core.room.is_full() {
