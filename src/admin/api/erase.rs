@@ -26,7 +26,11 @@ pub(super) async fn erase(
 ) -> Answered {
     let Erase { reason, actor } = body::read(request.into_body()).await?;
     let erased = async move {
-        let entry = api.operator.erase(key).await?;
+        let entry = match api.operator.show(key).await {
+            // It has no response, and an erasure would make it look like a key that blocks its retries.
+            Ok(Some(entry)) if entry.watched_response().is_some() => entry,
+            Ok(_) | Err(_) => api.operator.erase(key).await?,
+        };
         Ok(answer(view::entry(&entry, &*api.directory)))
     };
     carry_out(visitor.audit(Act::Erase, key, reason, actor)?, erased).await

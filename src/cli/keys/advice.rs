@@ -81,6 +81,9 @@ pub(super) fn decided(key: &Value) -> String {
     };
     let retries = format!("retries get {got} until {}", word(&key["expires_at"]));
     match &*state {
+        "completed" if key["watched"].is_object() => {
+            format!("{id} ran in shadow mode: no response is stored, and a retry runs again\n")
+        }
         "completed" if key["response"]["erased"] == true => {
             format!("the response of {id} is erased: {retries}\n")
         }
