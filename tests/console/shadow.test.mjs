@@ -164,6 +164,19 @@ test("retries after an outage keep the page from being green, and a client's own
   assert.deepEqual(await findings(page), []);
 });
 
+test("a retry after an outcome that only a rule makes unknown keeps the page from being green", async () => {
+  const { upstream, gateway, payTwice } = await start();
+  const rule = "response_rules: [{ status: 200, body: { /id: ch_1 }, then: unknown }]";
+  await gateway.edit("mode: watch", `mode: watch, ${rule}`);
+  await payTwice("pending", { "X-Test": "200" });
+  assert.equal(upstream.count("pending"), 2);
+
+  const page = await open(gateway);
+
+  await page.getByText("1 outcome would have been unknown. A retry can then get 409").waitFor();
+  assert.deepEqual(await moods(page), ["unseen"]);
+});
+
 for (const [fault, words] of Object.entries({ 502: "the API returned 502", cut: "no whole response came in time" })) {
   test(`a watched key says that ${words}, and that a retry runs again`, async () => {
     const { upstream, gateway, payTwice } = await start();

@@ -218,6 +218,37 @@ async fn a_watched_key_shows_what_the_api_returned_and_that_a_retry_runs_again()
 }
 
 #[tokio::test]
+async fn an_erasure_never_makes_a_watched_key_look_blocked() {
+    let api = api();
+    let (gateway, _home) = start(&api, "watch", "").await;
+    gateway.ask(&post("k")).await;
+    let key = stored_keys(&gateway, 1).await.remove(0);
+    let id = key["id"].as_str().unwrap();
+
+    let (code, said) = gateway.keys(&format!("erase {id} --reason r --yes")).await;
+
+    assert!(code == 0 && said.contains("a retry runs again"), "{said}");
+    assert_eq!(stored_keys(&gateway, 1).await[0]["watched"], json!({ "returned": "201" }));
+    assert_eq!((gateway.ask(&post("k")).await.status, api.count()), (201, 2));
+    counted(&gateway, &[("duplicates", 1), ("refused_retries", 0)]).await;
+}
+
+#[tokio::test]
+async fn the_report_says_that_it_can_miss_the_retries_after_an_unknown_outcome() {
+    let api = Upstream::always(answer("200 OK", "X-State: pending\r\n", ""));
+    let rule = ", response_rules: [{ status: 200, header: { X-State: pending }, then: unknown }]";
+    let (gateway, _home) = start(&api, "watch", rule).await;
+    gateway.ask(&post("k")).await;
+    stored_keys(&gateway, 1).await;
+    assert_eq!((gateway.ask(&post("k")).await.status, api.count()), (200, 2));
+    counted(&gateway, &[("duplicates", 1), ("would_be_unknown", 1)]).await;
+
+    let text = printed(&gateway).await;
+
+    assert!(text.contains("1 outcome would have been unknown. A retry can then get 409"), "{text}");
+}
+
+#[tokio::test]
 async fn an_api_cannot_make_a_protected_key_look_watched() {
     let api = Upstream::always(answer("204 No Content", "Oncegate-Watched-353032: 1\r\n", ""));
     let (gateway, _home) = start(&api, "protect", "").await;

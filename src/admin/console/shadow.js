@@ -97,6 +97,26 @@ function uncounted(report) {
 }
 
 /**
+ * A stored status doesn't show that a rule has made its outcome unknown. And a retry is never compared if its own
+ * response releases the key.
+ * @param {Report} report
+ */
+function maybeMissed(report) {
+  const count = countOf(report, "would_be_unknown");
+  if (!count || hasRetries(report)) return "";
+  return (
+    ` ${several(count, "outcome")} would have been unknown. ` +
+    "A retry can then get 409, and shadow mode doesn’t recognise each such retry."
+  );
+}
+
+/**
+ * Whether a duplicate may be such a retry.
+ * @param {Report} report
+ */
+export const mayHaveMissed = (report) => countOf(report, "would_be_unknown") > 0 && countOf(report, "duplicates") > 0;
+
+/**
  * The line for the top of the page, if protection would have refused a request. Only today's requests make it
  * a warning, so that a repaired client doesn't keep the page from being green for a week.
  * @param {Report} days
@@ -131,7 +151,7 @@ export function refusals(days, today) {
 export function calmNote(days, today) {
   const routes = days.watched_routes;
   if (!routes.length) return "";
-  const unprotected = `Shadow mode doesn’t stop duplicates on ${routesNamed(routes)}.${uncounted(days)}`;
+  const unprotected = `Shadow mode doesn’t stop duplicates on ${routesNamed(routes)}.${maybeMissed(days)}${uncounted(days)}`;
   if (countRefusals(days) || countRefusals(today)) return unprotected;
   return (
     `${unprotected} It counted no request in ${days.days} days that protection would refuse. ` +

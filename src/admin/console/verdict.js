@@ -226,7 +226,8 @@ function otherwise(hasRefusalsToday) {
     errors.result(days),
     shadow.calmNote(days, today),
   );
-  const mood = succeeded && !without.length && !hasRefusalsToday ? "good" : "unseen";
+  const mayRefuse = hasRefusalsToday || shadow.mayHaveMissed(today);
+  const mood = succeeded && !without.length && !mayRefuse ? "good" : "unseen";
   // A blocked request or an older 5xx can still need a person, so the title speaks only of lost responses.
   return { id: "otherwise", mood, title: "No payment with a lost response is waiting for your decision", text };
 }

@@ -114,6 +114,7 @@ fn summary(
     lines.extend(duplicates(report, would, "would have been ", days));
     lines.extend(unstopped(report).into_iter().chain(held_back::headlines(report, days)));
     lines.extend(would_refuse.none_so_far(days));
+    lines.extend(would_refuse.maybe_missed());
     lines.extend(would_refuse.uncounted());
     lines.extend(verdict::evidence(report, status, days, is_calm));
     lines.join("\n") + "\n"
@@ -180,8 +181,7 @@ fn by_route(report: &Value, observed: Observed) -> Vec<(&String, &Value)> {
 fn findings(report: &Value) -> String {
     let of_routes = FINDINGS
         .map(|finding @ (observed, ..)| section(finding, by_route(report, observed).into_iter()));
-    let advice =
-        "ran again under another scope; if credentials change between retries, use a `verifier`";
+    let advice = "repeated the key of another scope; that is fine if callers choose the same keys, but if credentials change between retries, use a `verifier`";
     let possible = Observed::PossibleDuplicates;
     of_routes.concat()
         + &section((possible, "request", advice), members(&report[possible.member()]))

@@ -102,6 +102,19 @@ impl<'a> WouldRefuse<'a> {
         })
     }
 
+    /// A stored status doesn't show that a rule has made its outcome unknown. And a retry is never
+    /// compared if its own response releases the key.
+    pub(super) fn maybe_missed(&self) -> Option<String> {
+        let count = self.count("would_be_unknown");
+        (count > 0 && self.count(RETRIES) == 0).then(|| {
+            format!(
+                "{} would have been unknown. A retry can then get 409, and shadow mode doesn't \
+                 recognise each such retry.",
+                several(count, "outcome")
+            )
+        })
+    }
+
     /// The line for shadow mode without such requests.
     pub(super) fn none_so_far(&self, days: &str) -> Option<String> {
         (!self.routes.is_empty() && self.total() == 0).then(|| {
