@@ -158,6 +158,15 @@ impl admin::Directory for Directory {
         self.of_route(entry, |route| Some(route.key_from.as_ref()?.is_joined())) == Some(true)
     }
 
+    fn is_part_listed_apart(&self, entry: &Entry, index: usize) -> bool {
+        let by_route = |route: &Protection| {
+            let part = ReferenceSource::Content(route.key_from.as_ref()?.source(index)?.clone());
+            let mut references = route.references.as_ref()?.0.iter();
+            Some(references.any(|(name, source)| *source == part && admin::is_listed_apart(name)))
+        };
+        self.of_route(entry, by_route) == Some(true)
+    }
+
     fn watched_routes(&self) -> Vec<String> {
         let config = self.config.borrow();
         let watched = config.routes.iter().filter(|route| route.watched.is_some());

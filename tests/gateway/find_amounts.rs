@@ -151,3 +151,17 @@ async fn a_part_of_a_joined_key_is_no_order_if_the_key_names_another() {
     let (code, found) = find(&shop.gateway, "1999").await;
     assert_eq!((code, length(&found["apart"])), (3, 3));
 }
+
+#[tokio::test]
+async fn the_amount_in_a_joined_key_is_no_order_on_a_route_without_that_reference() {
+    let joined = "key: { from: [/order, /amount], client_key: ignore }";
+    let shop = Shop::open(&format!("references: {{ amount: /amount }}, {joined}")).await;
+    for (order, amount) in [(1, 1999), (2, 1999), (3, 4900), (4900, 4900)] {
+        shop.pay("unused", json!({ "order": order, "amount": amount })).await;
+    }
+
+    let (code, found) = find(&shop.gateway, "1999").await;
+    assert_eq!((code, length(&found["apart"])), (3, 2), "{found}");
+    let (_, found) = find(&shop.gateway, "4900").await;
+    assert_eq!((length(&found["keys"]), &found["paid"]), (1, &json!(1)), "{found}");
+}

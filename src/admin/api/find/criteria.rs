@@ -121,11 +121,13 @@ impl Criteria {
     }
 
     fn is_near_name(&self, name: &str, entry: &Entry) -> bool {
-        let is_near_part =
-            |part: &str| self.loose.resembles(&part.replace("%2F", "/").replace("%25", "%"));
+        let is_near_part = |(index, part): (usize, &str)| {
+            self.loose.resembles(&part.replace("%2F", "/").replace("%25", "%"))
+                && !self.directory.is_part_listed_apart(entry, index)
+        };
         self.loose.resembles(name)
             || name.contains('/')
-                && name.split('/').any(is_near_part)
+                && name.split('/').enumerate().any(is_near_part)
                 && self.directory.has_joined_key(entry)
     }
 
@@ -136,11 +138,14 @@ impl Criteria {
         if name == self.key || name == self.text {
             return Some(Fit::Whole);
         }
-        let mut parts = name.contains('/').then(|| name.split('/').map(trim))?;
+        let parts = name.contains('/').then(|| name.split('/').map(trim))?;
         let fit = if parts.clone().eq(self.key.split('/').map(trim)) {
             Fit::Whole
         } else {
-            parts.any(|part| part == self.part).then_some(Fit::Part)?
+            let mut equal = parts.enumerate().filter(|(_, part)| *part == self.part);
+            equal
+                .any(|(index, _)| !self.directory.is_part_listed_apart(entry, index))
+                .then_some(Fit::Part)?
         };
         self.directory.has_joined_key(entry).then_some(fit)
     }

@@ -61,7 +61,7 @@ impl Matched {
             _ if is_order => Rank::Order,
             Some(Fit::Whole) => Rank::Order,
             Some(Fit::Part) if !has_order => Rank::Order,
-            // A joined key can have the amount or the caller as a part.
+            // A joined key can have the caller as a part.
             Some(Fit::Part) | None if is_apart => Rank::Apart,
             None if has_order || expects_order() => Rank::Beside,
             Some(Fit::Part) | None => Rank::Possible,

@@ -109,6 +109,11 @@ impl KeySources {
         self.0.iter().filter(|part| !part.is_optional).map(|part| &part.source)
     }
 
+    /// Where the part with this index comes from.
+    pub fn source(&self, index: usize) -> Option<&KeySource> {
+        self.0.get(index).map(|part| &part.source)
+    }
+
     /// Whether the key consists of several parts.
     pub fn is_joined(&self) -> bool {
         self.0.len() > 1
