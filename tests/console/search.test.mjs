@@ -51,7 +51,7 @@ test("an order is found without its caller, and is never missed in silence", asy
 
   await search(page, "1234");
   await page.getByRole("heading", { name: "2 payments for “1234”", exact: true }).waitFor();
-  await page.getByText(/^2 payments with order 1234 got no error.* paid twice/).waitFor();
+  await page.getByText(/^2 payments with order 1234 got no error.* paid twice.* can also belong to different callers/).waitFor();
   assert.deepEqual([await names("#matches"), await names("#apart")], [["second", "first"], ["fourth"]]);
   assert.deepEqual(await findings(page), []);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);

@@ -11,6 +11,7 @@ use crate::{
 
 const CALLER: &str = "store_key: always, references: { order: /order, caller: scope }";
 const SEVERAL: &str = "warning: several callers have order 17";
+const WITHOUT_CALLER: &str = "so they can also belong to different callers";
 
 fn order(key: &str, api_key: &str, order: u32) -> Request {
     post(key).caller(api_key).body(json!({ "order": order }).to_string())
@@ -50,6 +51,7 @@ async fn only_the_payments_of_one_caller_are_called_paid_twice() {
     let twice = format!("2 payments with order 17 of the caller {north} got a success");
     assert!(told.contains(&twice) && told.contains(SEVERAL), "{told}");
     assert_eq!((told.matches("PAID").count(), api.count()), (1, 3));
+    assert!(!told.contains(WITHOUT_CALLER), "{told}");
     let (code, found) = find(&gateway, north).await;
     assert_eq!((code, found["apart"].as_array().unwrap().len()), (3, 2));
 }
@@ -79,6 +81,34 @@ async fn a_key_without_a_comparable_caller_can_be_anybodys() {
     let told = said(&gateway, "18").await;
     assert!(told.matches("PAID 2 TIMES").count() == 1 && !told.contains("several"), "{told}");
     assert_eq!(api.count(), 4);
+}
+
+#[tokio::test]
+async fn a_warning_says_so_if_no_key_names_its_caller() {
+    let api = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(api.address).rules(CALLER)).await;
+    gateway.ask(&order("a", "sk_north", 17)).await;
+    assert!(!said(&gateway, "17").await.contains(WITHOUT_CALLER));
+
+    gateway.ask(&order("b", "sk_south", 17)).await;
+
+    let told = said(&gateway, "17").await;
+    assert!(told.contains("PAID 2 TIMES") && told.contains(WITHOUT_CALLER), "{told}");
+    assert_eq!(api.count(), 2);
+}
+
+#[tokio::test]
+async fn a_search_among_hundreds_of_callers_says_that_it_can_miss_a_second_payment() {
+    let api = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(api.address).rules(CALLER).top(SECRET)).await;
+    for caller in 0..201 {
+        gateway.ask(&order("a", &format!("sk_{caller}"), 17)).await;
+    }
+
+    let told = said(&gateway, "17").await;
+
+    assert!(told.contains("can miss a second payment") && !told.contains("PAID"), "{told}");
+    assert_eq!(api.count(), 201);
 }
 
 #[tokio::test]

@@ -22,6 +22,8 @@ import { several } from "./words.js";
  * @property {Record<string, number>} successes by route
  */
 
+const WITHOUT_CALLER = "These keys have no reference “caller”, so they can also belong to different callers.";
+
 /**
  * Only the gateway knows which matches belong together. Its groups come with the end of a search, and
  * their counts are out of date once a match has changed.
@@ -30,7 +32,11 @@ import { several } from "./words.js";
  * @param {boolean} hasChanged
  */
 export function twice(keys, groups, hasChanged) {
-  if (groups && !hasChanged) return groups.filter((group) => !isCalm(group)).map(aboutGroup).filter(Boolean).join(" ");
+  if (groups && !hasChanged) {
+    const warned = groups.filter((group) => !isCalm(group) && aboutGroup(group));
+    const doubt = warned.some(({ caller }) => !caller) ? [WITHOUT_CALLER] : [];
+    return [...warned.map(aboutGroup), ...doubt].join(" ");
+  }
   const paying = keys.filter((key) => key.matched?.counts !== false && mayHavePaid(key));
   const inGroup = (/** @type {Group} */ { ids }) => paying.filter(({ id }) => ids.includes(id)).length;
   const count = groups ? Math.max(0, ...groups.map(inGroup)) : paying.length;

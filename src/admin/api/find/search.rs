@@ -60,7 +60,10 @@ enum Stopped {
          missed running and unknown ones. Try again later."
     )]
     Busy,
-    #[error("The search stopped after {MAX_MATCHES} matches. Search for a rarer text.")]
+    #[error(
+        "The search stopped after {MAX_MATCHES} matches, so it can miss a second payment. If many callers \
+         have this order, `paid_twice.py` compares all of them. Otherwise search for a rarer text."
+    )]
     TooMany,
     #[error("The search stopped, because the ledger failed ({0}).")]
     Ledger(#[from] ListError),
