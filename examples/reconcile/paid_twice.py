@@ -71,7 +71,8 @@ def read_orders(path: Path, reference: str) -> tuple[dict[Order, list[Payment]],
     try:
         for key in filter(may_have_paid, entries(path)):
             route = sys.intern(key["route"])
-            if order := key["references"].get(reference):
+            # The search ignores the white space around an order, too.
+            if order := key["references"].get(reference, "").strip():
                 orders[route, order].append(payment_of(key))
             else:
                 without_order[route] += 1

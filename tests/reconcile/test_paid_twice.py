@@ -94,6 +94,12 @@ class RealKeys(WithGateway):
         self.assertIn("fencing_token", release.stderr)
         self.assertEqual(self.search().files, result.files)
 
+    def test_white_space_around_an_order_counts_as_little_as_in_the_search(self) -> None:
+        self.pay("17", 201)
+        self.pay("17 ", 201)
+        self.assertIn("PAID 2 TIMES", self.keys("find", "17").stderr)
+        self.assertEqual(keys_by_order(self.search()), {"'17": 2})
+
     def test_the_request_tells_a_capture_from_its_charge(self) -> None:
         self.pay("17", 201)
         self.pay("17", 200, path="/charges/ch_1/capture?token=secret")
