@@ -14,7 +14,7 @@
 #                   `bytes` and `json` are `memory` with a body of 1 KB, without and with `body: json`.
 #                   `production` is a new key with the file of `init --production` for ZooKeeper, which has an
 #                   access log, secrets and references, and connects to the API for each payment. Its payment
-#                   and its response have 1 KB of JSON. Of two programs, both get the file of AFTER.
+#                   and its response have 1 KB of JSON. Of two programs, both get the file of BEFORE.
 #   --functions N   lists the N functions that cost most, or that changed most
 #   --callers N     lists the N dearest calls of libc (such as memcpy) and of the allocator, with their callers
 #

@@ -173,14 +173,14 @@ def write_production_file(config: Path, program: Path, listen: int, api: int, st
 class Gateway:
     """A gateway that is counted, with its store, its client and its API."""
 
-    def __init__(self, program: Path, newest: Path, case: Case, stack: ExitStack) -> None:
+    def __init__(self, program: Path, oldest: Path, case: Case, stack: ExitStack) -> None:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cost-")))
         api = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         listen = int(os.environ["ONCEGATE_COST_PORT"])
         config = folder / "oncegate.yaml"
         store = stack.enter_context(new_store(case.ledger))
         if case.is_from_init:
-            write_production_file(config, newest, listen, api.getsockname()[1], store)
+            write_production_file(config, oldest, listen, api.getsockname()[1], store)
         else:
             write_own_file(config, case, listen, api.getsockname()[1], store)
         if case.ledger != "memory":
@@ -225,10 +225,10 @@ class Gateway:
         return cost
 
 
-def measure(program: Path, newest: Path, case: Case, callers: bool) -> Cost:
+def measure(program: Path, oldest: Path, case: Case, callers: bool) -> Cost:
     """Each case has its own gateway, so that its count doesn't depend on the other cases.
 
-    The program `newest` runs `init`, so that two programs are compared with the same file.
+    The program `oldest` runs `init`, so that two programs are compared with the same file.
     """
     with ExitStack() as stack:
-        return Gateway(program, newest, case, stack).count(case, callers)
+        return Gateway(program, oldest, case, stack).count(case, callers)

@@ -48,7 +48,7 @@ def count(
     print_row("per request", COLUMNS)
     instructions = {}
     for case in cases:
-        costs = [measure(program, programs[-1], case, callers > 0) for program in programs]
+        costs = [measure(program, programs[0], case, callers > 0) for program in programs]
         print_totals(case.name, costs)
         print_functions(costs, functions or callers, callers > 0)
         instructions[case.name] = [cost.totals["instructions"] for cost in costs]
