@@ -44,7 +44,8 @@ pub(super) fn own_recipe(
     settings: &Protection,
     scope: &CallerRule,
 ) -> Option<Arc<Recipe>> {
-    if !settings.implies_authorization {
+    let has_secret = subject.secret.is_some();
+    if !settings.implies_authorization || has_secret && settings.receipts.is_none() {
         return None;
     }
     // Comparing a few names is quicker than hashing one.
@@ -55,7 +56,7 @@ pub(super) fn own_recipe(
         None if settings.receipts.is_some() => Vec::new(),
         // Anyone who reads the ledger could test guesses of the password against the fingerprint. With the
         // credentials of the scope, each guess needs them, too. A retry has the same ones, or another key id.
-        Some(value) if subject.secret.is_none() && has_password(value) => {
+        Some(value) if !has_secret && has_password(value) => {
             let is_credential =
                 |name: &&HeaderName| Identity::Header((*name).clone()).is_credential();
             let credentials = scope.headers().filter(is_credential).cloned();
