@@ -8,7 +8,7 @@ use std::{
 
 use http::{HeaderName, request::Parts};
 use oncegate_core::{
-    domain::{ClaimValues, Clock, ErrorCode},
+    domain::{ClaimValues, Clock, Code},
     telemetry::Verifications,
     tls::Mistake,
 };
@@ -139,15 +139,15 @@ impl NamedVerifier {
         match refusal {
             Refusal::Invalid { reason, challenge } => {
                 let detail = format!("{}{RENEW}", reason.sentence());
-                Problem::new(ErrorCode::CredentialsInvalid, known, detail).challenging(challenge)
+                Problem::new(Code::CredentialsInvalid, known, detail).challenging(challenge)
             }
             Refusal::Forbidden => {
                 let detail = "The credentials don't allow this request.";
-                Problem::new(ErrorCode::CallerForbidden, known, detail)
+                Problem::new(Code::CallerForbidden, known, detail)
             }
             Refusal::Unavailable => {
                 let detail = "The gateway can't check the credentials now.";
-                Problem::new(ErrorCode::VerifierUnavailable, known, detail)
+                Problem::new(Code::VerifierUnavailable, known, detail)
             }
         }
     }

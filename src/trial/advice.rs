@@ -1,7 +1,7 @@
 //! Explains the result of a case, and names the setting or recipe that would help.
 
 use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE};
-use oncegate_core::domain::{Code, ErrorCode};
+use oncegate_core::domain::Code;
 use oncegate_tower::{
     arbiter::Disposition,
     idempotency::{Meaning, Protection, Recovery, Resend, identify::KeyKind},
@@ -124,32 +124,32 @@ fn may_be_two_callers(config: &Model, rules: &Protection, sent: [&Routed<'_>; 2]
 }
 
 fn refusal(config: &Model, sent: &Routed<'_>, problem: &Problem) -> String {
-    let is = |code: ErrorCode| problem.exact_code() == code;
-    let remedy = if is(ErrorCode::NoRoute) || is(ErrorCode::BadRequest) && sent.route.is_none() {
+    let is = |code: Code| problem.code == code;
+    let remedy = if is(Code::NoRoute) || is(Code::BadRequest) && sent.route.is_none() {
         unprotected::nearest(config, sent)
-    } else if is(ErrorCode::KeyMissing) {
+    } else if is(Code::KeyMissing) {
         unprotected::without_key(sent)
-    } else if is(ErrorCode::KeyInvalid) && has_two_keys(sent) {
+    } else if is(Code::KeyInvalid) && has_two_keys(sent) {
         "If `key.from` names an order, write `key.client_key: ignore`.".to_owned()
     } else {
         let remedies = [
-            (ErrorCode::KeyInvalid, "`key` sets which keys are valid, and where they are."),
+            (Code::KeyInvalid, "`key` sets which keys are valid, and where they are."),
             (
-                ErrorCode::ScopeMissing,
+                Code::ScopeMissing,
                 "Add that to the request, or write in `scope` what your clients send.",
             ),
-            (ErrorCode::RequestTooLarge, "Raise `max_request_body`."),
+            (Code::RequestTooLarge, "Raise `max_request_body`."),
             (
-                ErrorCode::HeadersTooLarge,
+                Code::HeadersTooLarge,
                 "It may have 100 lines, and the bytes of `listen.max_header_size`.",
             ),
-            (ErrorCode::CredentialsInvalid, "Compare them with the route's `verifier`."),
-            (ErrorCode::CallerForbidden, "Compare them with the verifier's `require`."),
+            (Code::CredentialsInvalid, "Compare them with the route's `verifier`."),
+            (Code::CallerForbidden, "Compare them with the verifier's `require`."),
             (
-                ErrorCode::SignatureInvalid,
+                Code::SignatureInvalid,
                 "Check the verifier's `secrets`. The body must have exactly the bytes that were signed.",
             ),
-            (ErrorCode::Overloaded, "Raise it in `limits`."),
+            (Code::Overloaded, "Raise it in `limits`."),
         ];
         remedies.into_iter().find(|(code, _)| is(*code)).map_or("", |(_, remedy)| remedy).to_owned()
     };

@@ -158,7 +158,7 @@ fn runs(row: &Row) -> String {
 }
 
 fn code(answer: &Answer) -> Option<&'static str> {
-    answer.problem.as_ref().map(|problem| problem.exact_code().as_str())
+    answer.problem.as_ref().map(|problem| problem.code.as_str())
 }
 
 fn answer(answer: &Answer) -> String {

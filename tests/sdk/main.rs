@@ -42,7 +42,7 @@ fn raised(outcome: Outcome) -> (String, String) {
 
 async fn every_refusal_is_an_error_with_a_text(library: Library) {
     let mut sdk = Sdk::start(library);
-    for code in Code::ALL {
+    for code in Code::ALL.into_iter().filter(|code| !code.needs_verifier()) {
         let outcome = refused(&mut sdk, code).await;
         let Outcome::Raised { code: named, message, .. } = outcome else {
             panic!("{library:?} takes {code:?} for a payment");

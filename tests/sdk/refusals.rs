@@ -106,6 +106,10 @@ pub(crate) async fn refused(sdk: &mut Sdk, code: Code) -> Outcome {
             upstream.now(|_| vec![Step::UntilAborted]);
             once(sdk, &config.upstream("request_timeout: 1s"), &payment).await
         }
+        Code::CredentialsInvalid
+        | Code::CallerForbidden
+        | Code::SignatureInvalid
+        | Code::VerifierUnavailable => panic!("no route here has a verifier"),
     }
 }
 

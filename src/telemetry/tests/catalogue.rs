@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt::Write as _};
 
 use oncegate_core::{
-    domain::ErrorCode,
+    domain::Code,
     manual::check_tables,
     telemetry::{
         AttemptMetrics, BlockedRequests, Census, IgnoredKeys, Verifications, ledger_created,
@@ -136,7 +136,7 @@ fn table_of_outcomes() -> String {
     for (label, meaning) in Outcome::MEANINGS {
         writeln!(table, "| `{label}` | {} |", meaning.trim_start()).unwrap();
     }
-    let errors: Vec<&str> = ErrorCode::ALL.iter().copied().map(ErrorCode::label).collect();
+    let errors = Code::ALL.map(Code::label);
     writeln!(table, "| {} | It got [this error](errors.md#every-error). |", listed(&errors))
         .unwrap();
     table

@@ -62,7 +62,7 @@ fn access() -> Access<'static> {
 fn the_access_log_has_its_fields_at_the_top_level() {
     let lines = logged(LevelFilter::INFO, || {
         assert!(Access::is_enabled());
-        access().log("executed");
+        access().log();
     });
 
     let [line] = &lines[..] else { panic!("{lines:?}") };
@@ -83,7 +83,7 @@ fn the_access_log_has_its_fields_at_the_top_level() {
 fn the_access_log_is_silent_above_its_level() {
     let lines = logged(LevelFilter::WARN, || {
         assert!(!Access::is_enabled());
-        access().log("executed");
+        access().log();
     });
     assert_eq!(lines, Vec::<serde_json::Value>::new());
 }
@@ -194,8 +194,8 @@ fn long_paths_and_methods_are_cut_between_characters_and_marked() {
     let path = format!("/{}{}", "x".repeat(1022), "é".repeat(5000));
     let longest = Access { method: &Method::POST, path: &path[..1023], ..access() };
     let lines = logged(LevelFilter::INFO, || {
-        Access { method: &method, path: &path, ..access() }.log("executed");
-        longest.log("executed");
+        Access { method: &method, path: &path, ..access() }.log();
+        longest.log();
     });
 
     assert_eq!(lines[0]["method"], format!("{}…", "M".repeat(32)));
@@ -257,7 +257,7 @@ fn an_unread_log_blocks_no_request_and_is_bounded_in_bytes() {
 
     capture::during(&dispatch, || {
         for _ in 0..requests {
-            Access { path: &path, ..access() }.log("executed");
+            Access { path: &path, ..access() }.log();
         }
         decision().log("done");
     });

@@ -6,15 +6,11 @@ use std::sync::LazyLock;
 
 use http::StatusCode;
 
-/// Defines [`Code`] and [`ErrorCode`] from their table. A new row goes after the semicolon, and names
-/// the public code that stands for it in public types.
+/// Defines [`Code`] from its table.
 macro_rules! codes {
     ($(
         $code:ident $status:literal $name:literal $retry:ident$(($seconds:literal))?
         $key:ident $title:literal
-    )+ ; $(
-        $extra:ident($nearest:ident) $extra_status:literal $extra_name:literal
-        $extra_retry:ident$(($extra_seconds:literal))? $extra_key:ident $extra_title:literal
     )+) => {
         /// The stable, documented name of an error; safe to match on.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -22,29 +18,9 @@ macro_rules! codes {
             $(#[doc = $title] $code,)+
         }
 
-        /// Every error, including those that the closed [`Code`] lacks.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum ErrorCode {
-            $($code,)+
-            $($extra,)+
-        }
-
         impl Code {
             /// Every code, in the order of the table.
             pub const ALL: [Self; [$($status),+].len()] = [$(Self::$code),+];
-        }
-
-        impl ErrorCode {
-            /// Every code, in the order of the table.
-            pub const ALL: &[Self] = &[$(Self::$code,)+ $(Self::$extra,)+];
-
-            /// The public code that comes closest.
-            pub const fn nearest(self) -> Code {
-                match self {
-                    $(Self::$code => Code::$code,)+
-                    $(Self::$extra => Code::$nearest,)+
-                }
-            }
 
             const fn row(self) -> Row {
                 match self {
@@ -55,14 +31,6 @@ macro_rules! codes {
                         #[cfg(test)]
                         key: Key::$key,
                         title: $title,
-                    },)+
-                    $(Self::$extra => Row {
-                        status: $extra_status,
-                        name: $extra_name,
-                        retry: Retry::$extra_retry$(($extra_seconds))?,
-                        #[cfg(test)]
-                        key: Key::$extra_key,
-                        title: $extra_title,
                     },)+
                 }
             }
@@ -123,11 +91,10 @@ codes! {
     UpstreamUnreachable 502 "upstream-unreachable" After(1) Free      "The API is unreachable"
     UpstreamInterrupted 502 "upstream-interrupted" No       Unknown   "The API's response was interrupted"
     UpstreamTimeout     504 "upstream-timeout"     No       Unknown   "The API did not respond in time"
-    ;
-    CredentialsInvalid(ScopeMissing) 401 "credentials-invalid"  No       Unchanged "The credentials are missing or invalid"
-    CallerForbidden(ScopeMissing)    403 "caller-forbidden"     No       Unchanged "The caller may not do this"
-    SignatureInvalid(BadRequest)     400 "signature-invalid"    No       Unchanged "The signature is invalid"
-    VerifierUnavailable(Overloaded)  503 "verifier-unavailable" After(2) Unchanged "The credentials can't be checked"
+    CredentialsInvalid  401 "credentials-invalid"  No       Unchanged "The credentials are missing or invalid"
+    CallerForbidden     403 "caller-forbidden"     No       Unchanged "The caller may not do this"
+    SignatureInvalid    400 "signature-invalid"    No       Unchanged "The signature is invalid"
+    VerifierUnavailable 503 "verifier-unavailable" After(2) Unchanged "The credentials can't be checked"
 }
 
 // === impl Row ===
@@ -138,16 +105,18 @@ impl Row {
     }
 }
 
-// === impl ErrorCode ===
+// === impl Code ===
 
-impl ErrorCode {
+impl Code {
+    /// Its name in answers, like `key-missing`.
     pub const fn as_str(self) -> &'static str {
         self.row().name
     }
 
+    /// Its name in metrics and logs, like `key_missing`.
     pub fn label(self) -> &'static str {
         static LABELS: LazyLock<Vec<String>> = LazyLock::new(|| {
-            ErrorCode::ALL.iter().map(|code| code.as_str().replace('-', "_")).collect()
+            Code::ALL.iter().map(|code| code.as_str().replace('-', "_")).collect()
         });
         &LABELS[self as usize]
     }
@@ -160,6 +129,7 @@ impl ErrorCode {
         self.row().title
     }
 
+    /// How long a client should wait before it tries again, in whole seconds.
     pub const fn retry_after(self) -> Option<u16> {
         match self.row().retry {
             Retry::After(seconds) => Some(seconds),
@@ -167,50 +137,20 @@ impl ErrorCode {
         }
     }
 
+    /// Whether a retry with the same key can get an answer, if no earlier attempt may have run.
     pub const fn retry_same_key(self) -> bool {
         !matches!(self.row().retry, Retry::No)
     }
-}
 
-impl From<Code> for ErrorCode {
-    fn from(code: Code) -> Self {
-        code.exact()
-    }
-}
-
-// === impl Code ===
-
-impl Code {
-    const fn exact(self) -> ErrorCode {
-        ErrorCode::ALL[self as usize]
-    }
-
-    /// Its name in answers, like `key-missing`.
-    pub const fn as_str(self) -> &'static str {
-        self.exact().as_str()
-    }
-
-    /// Its name in metrics and logs, like `key_missing`.
-    pub fn label(self) -> &'static str {
-        self.exact().label()
-    }
-
-    pub fn status(self) -> StatusCode {
-        self.exact().status()
-    }
-
-    pub const fn title(self) -> &'static str {
-        self.exact().title()
-    }
-
-    /// How long a client should wait before it tries again, in whole seconds.
-    pub const fn retry_after(self) -> Option<u16> {
-        self.exact().retry_after()
-    }
-
-    /// Whether a retry with the same key can get an answer, if no earlier attempt may have run.
-    pub const fn retry_same_key(self) -> bool {
-        self.exact().retry_same_key()
+    /// Whether only a route with a `verifier` can have this error.
+    pub const fn needs_verifier(self) -> bool {
+        matches!(
+            self,
+            Self::CredentialsInvalid
+                | Self::CallerForbidden
+                | Self::SignatureInvalid
+                | Self::VerifierUnavailable
+        )
     }
 }
 
@@ -242,9 +182,9 @@ mod tests {
     }
 
     /// Whether a payment may have run without its client knowing the result.
-    fn money_at_risk(code: ErrorCode, key_afterwards: &str) -> &'static str {
+    fn money_at_risk(code: Code, key_afterwards: &str) -> &'static str {
         match (code, key_afterwards) {
-            (ErrorCode::OutcomeUnknown | ErrorCode::AnswerNotStored, _) | (_, UNKNOWN) => "yes",
+            (Code::OutcomeUnknown | Code::AnswerNotStored, _) | (_, UNKNOWN) => "yes",
             (_, FREE) => "if the key is unknown",
             _ => "no",
         }
@@ -252,7 +192,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_every_error() {
-        let mut codes = ErrorCode::ALL.to_vec();
+        let mut codes = Code::ALL.to_vec();
         codes.sort_by_key(|code| code.row().status);
         let mut table = HEAD.to_owned();
         for code in codes {

@@ -11,7 +11,7 @@ use std::{
 use metrics::{Counter, Gauge, Histogram, SharedString, counter, gauge, histogram};
 
 use super::{handshake::Handshake, names, outcome::Outcome};
-use crate::domain::{ErrorCode, Timestamp};
+use crate::domain::Timestamp;
 
 /// The metrics of one route. Clones share one set of handles.
 #[derive(Clone)]
@@ -19,7 +19,8 @@ pub struct RouteMetrics(Arc<Route>);
 
 struct Route {
     name: SharedString,
-    requests: [Counter; Outcome::ALL.len()],
+    /// Those of a verifier's errors are made when they first occur, because most routes can't have one.
+    requests: [OnceLock<Counter>; Outcome::ALL.len()],
     /// Made when an outcome first occurs. Most routes never have most outcomes, and each histogram
     /// adds two dozen lines to `/metrics`.
     durations: [OnceLock<Histogram>; Outcome::ALL.len()],
@@ -211,6 +212,10 @@ pub fn log_lines_dropped(lines: u64) {
     counter!(names::LOG_LINES_DROPPED).absolute(lines);
 }
 
+fn request_counter(route: &SharedString, outcome: Outcome) -> Counter {
+    counter!(names::REQUESTS, "route" => route.clone(), "outcome" => outcome.label())
+}
+
 // === impl RouteMetrics ===
 
 impl RouteMetrics {
@@ -220,7 +225,11 @@ impl RouteMetrics {
         possible_duplicates(route, 0);
         let name = SharedString::from(route.to_owned());
         let requests = Outcome::ALL.map(|outcome| {
-            counter!(names::REQUESTS, "route" => name.clone(), "outcome" => outcome.label())
+            if matches!(outcome, Outcome::Refused(code) if code.needs_verifier()) {
+                OnceLock::new()
+            } else {
+                OnceLock::from(request_counter(&name, outcome))
+            }
         });
         Self(Arc::new(Route {
             requests,
@@ -244,20 +253,12 @@ impl RouteMetrics {
     /// Counts a request that ended, `duration` after its head arrived.
     pub fn request_ended(&self, outcome: Outcome, duration: Duration) {
         let Route { name, requests, durations, .. } = &*self.0;
-        requests[outcome.index()].increment(1);
+        requests[outcome.index()].get_or_init(|| request_counter(name, outcome)).increment(1);
         let histogram = durations[outcome.index()].get_or_init(|| {
             let outcome = outcome.label();
             histogram!(names::REQUEST_DURATION, "route" => name.clone(), "outcome" => outcome)
         });
         histogram.record(duration);
-    }
-
-    /// The same for an error that [`Outcome`] lacks. Most routes can't have one, so it has no handles.
-    pub fn request_refused(&self, code: ErrorCode, duration: Duration) {
-        let (name, outcome) = (&self.0.name, code.label());
-        counter!(names::REQUESTS, "route" => name.clone(), "outcome" => outcome).increment(1);
-        histogram!(names::REQUEST_DURATION, "route" => name.clone(), "outcome" => outcome)
-            .record(duration);
     }
 
     /// Records what the ledger added to a request.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use http::{Method, StatusCode};
 use oncegate_core::{
-    domain::ErrorCode,
+    domain::Code,
     telemetry::{AttemptMetrics, Outcome},
 };
 use tokio::time::Instant;
@@ -43,18 +43,11 @@ impl Attempts {
         self.methods.contains(method)
     }
 
-    /// Counts a request that has got a response. `exact` is the real code of a refusal, if `outcome` only
-    /// comes close.
-    pub fn count(
-        &self,
-        outcome: Outcome,
-        exact: Option<ErrorCode>,
-        status: StatusCode,
-        now: Instant,
-    ) {
+    /// Counts a request that has got a response.
+    pub fn count(&self, outcome: Outcome, status: StatusCode, now: Instant) {
         let is_delivered = self.is_webhook && status.is_success();
         match outcome {
-            Outcome::Refused(code) => self.refused(exact.unwrap_or_else(|| code.into())),
+            Outcome::Refused(code) => self.refused(code),
             _ if status.as_u16() >= 400 => self.failed(Cause::Status(status)),
             // Otherwise retries would hide an outage.
             Outcome::Replayed | Outcome::Joined => {}
@@ -77,16 +70,16 @@ impl Attempts {
                 Disposition::Unknown => (Outcome::UpstreamUnknown, stored.status),
             },
             Execution::InUse { response, .. } => (Outcome::UpstreamUnknown, response.status),
-            Execution::NotSent => return self.refused(ErrorCode::UpstreamUnreachable),
-            Execution::Lapsed => return self.refused(ErrorCode::SessionLost),
-            Execution::Interrupted => return self.refused(ErrorCode::UpstreamInterrupted),
-            Execution::TimedOut => return self.refused(ErrorCode::UpstreamTimeout),
+            Execution::NotSent => return self.refused(Code::UpstreamUnreachable),
+            Execution::Lapsed => return self.refused(Code::SessionLost),
+            Execution::Interrupted => return self.refused(Code::UpstreamInterrupted),
+            Execution::TimedOut => return self.refused(Code::UpstreamTimeout),
         };
-        self.count(outcome, None, status, Instant::now());
+        self.count(outcome, status, Instant::now());
     }
 
-    fn refused(&self, code: ErrorCode) {
-        if code != ErrorCode::InProgress {
+    fn refused(&self, code: Code) {
+        if code != Code::InProgress {
             self.failed(Cause::Error(code));
         }
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
-use oncegate_core::domain::ErrorCode;
+use oncegate_core::domain::Code;
 use serde::Serialize;
 
 /// The format of the gateway's own errors on a route.
@@ -71,10 +71,10 @@ struct AcpError<'a> {
 // === impl ErrorFormat ===
 
 impl ErrorFormat {
-    pub(crate) fn status(self, code: ErrorCode) -> StatusCode {
+    pub(crate) fn status(self, code: Code) -> StatusCode {
         match (self, code) {
             // stripe-python raises its idempotency error for this status only.
-            (Self::Stripe, ErrorCode::KeyReused) => ErrorCode::BadRequest.status(),
+            (Self::Stripe, Code::KeyReused) => Code::BadRequest.status(),
             (Self::Problem | Self::Stripe | Self::Acp, _) => code.status(),
         }
     }
@@ -88,7 +88,7 @@ impl ErrorFormat {
 
     pub fn body(
         self,
-        code: ErrorCode,
+        code: Code,
         status: StatusCode,
         message: &str,
         key: Option<KeyMembers>,
@@ -122,12 +122,12 @@ impl ErrorFormat {
     }
 
     /// The code that SDKs see.
-    fn code(self, code: ErrorCode) -> &'static str {
+    fn code(self, code: Code) -> &'static str {
         match (self, code) {
-            (Self::Stripe, ErrorCode::InProgress) => "idempotency_key_in_use",
-            (Self::Acp, ErrorCode::KeyMissing) => "idempotency_key_required",
-            (Self::Acp, ErrorCode::KeyReused) => "idempotency_conflict",
-            (Self::Acp, ErrorCode::InProgress) => "idempotency_in_flight",
+            (Self::Stripe, Code::InProgress) => "idempotency_key_in_use",
+            (Self::Acp, Code::KeyMissing) => "idempotency_key_required",
+            (Self::Acp, Code::KeyReused) => "idempotency_conflict",
+            (Self::Acp, Code::InProgress) => "idempotency_in_flight",
             (Self::Acp, _) => code.label(),
             (Self::Problem | Self::Stripe, _) => code.as_str(),
         }
@@ -139,32 +139,32 @@ impl ErrorFormat {
 ///
 /// Only a reused key is an `idempotency_error`. Some plugins react to that type with a new key,
 /// which would charge again.
-const fn types(code: ErrorCode) -> (&'static str, &'static str) {
+const fn types(code: Code) -> (&'static str, &'static str) {
     match code {
-        ErrorCode::KeyReused => ("idempotency_error", "invalid_request"),
-        ErrorCode::InProgress => ("api_error", "invalid_request"),
-        ErrorCode::KeyMissing
-        | ErrorCode::KeyInvalid
-        | ErrorCode::ScopeMissing
-        | ErrorCode::CredentialsInvalid
-        | ErrorCode::CallerForbidden
-        | ErrorCode::SignatureInvalid
-        | ErrorCode::BadRequest
-        | ErrorCode::RequestTooLarge
-        | ErrorCode::HeadersTooLarge
-        | ErrorCode::NoRoute => ("invalid_request_error", "invalid_request"),
-        ErrorCode::RequestTimeout
-        | ErrorCode::OutcomeUnknown
-        | ErrorCode::NotReplayable
-        | ErrorCode::UpstreamUnreachable
-        | ErrorCode::UpstreamInterrupted
-        | ErrorCode::UpstreamTimeout => ("api_error", "processing_error"),
-        ErrorCode::LedgerUnavailable
-        | ErrorCode::RecordUnreadable
-        | ErrorCode::SessionLost
-        | ErrorCode::AnswerNotStored
-        | ErrorCode::VerifierUnavailable
-        | ErrorCode::Overloaded => ("api_error", "service_unavailable"),
+        Code::KeyReused => ("idempotency_error", "invalid_request"),
+        Code::InProgress => ("api_error", "invalid_request"),
+        Code::KeyMissing
+        | Code::KeyInvalid
+        | Code::ScopeMissing
+        | Code::CredentialsInvalid
+        | Code::CallerForbidden
+        | Code::SignatureInvalid
+        | Code::BadRequest
+        | Code::RequestTooLarge
+        | Code::HeadersTooLarge
+        | Code::NoRoute => ("invalid_request_error", "invalid_request"),
+        Code::RequestTimeout
+        | Code::OutcomeUnknown
+        | Code::NotReplayable
+        | Code::UpstreamUnreachable
+        | Code::UpstreamInterrupted
+        | Code::UpstreamTimeout => ("api_error", "processing_error"),
+        Code::LedgerUnavailable
+        | Code::RecordUnreadable
+        | Code::SessionLost
+        | Code::AnswerNotStored
+        | Code::VerifierUnavailable
+        | Code::Overloaded => ("api_error", "service_unavailable"),
     }
 }
 
@@ -176,7 +176,7 @@ mod tests {
     use crate::message::problem::Problem;
 
     /// The status and the document that a client gets.
-    fn sent(code: ErrorCode, format: ErrorFormat) -> (u16, Value) {
+    fn sent(code: Code, format: ErrorFormat) -> (u16, Value) {
         let response = Problem::new(code, KnownOutcome::Unknown, "It failed.").to_response(format);
         (response.status().as_u16(), serde_json::from_slice(response.body()).unwrap())
     }
@@ -184,35 +184,32 @@ mod tests {
     /// These statuses mean that the payment failed, so a client would pay again.
     #[test]
     fn no_format_calls_an_operation_that_may_have_run_a_failed_one() {
-        let is_executable = |code: &ErrorCode| types(*code).0 != "invalid_request_error";
-        for code in ErrorCode::ALL.iter().copied().filter(is_executable) {
+        let is_executable = |code: &Code| types(*code).0 != "invalid_request_error";
+        for code in Code::ALL.into_iter().filter(is_executable) {
             for format in [ErrorFormat::Problem, ErrorFormat::Stripe, ErrorFormat::Acp] {
                 let (status, _) = sent(code, format);
                 let is_failure = matches!(status, 400 | 402 | 404);
-                assert_eq!(
-                    is_failure,
-                    (code, format) == (ErrorCode::KeyReused, ErrorFormat::Stripe)
-                );
+                assert_eq!(is_failure, (code, format) == (Code::KeyReused, ErrorFormat::Stripe));
             }
         }
     }
 
     #[test]
     fn only_a_reused_key_is_an_idempotency_error() {
-        for &code in ErrorCode::ALL {
+        for code in Code::ALL {
             for format in [ErrorFormat::Problem, ErrorFormat::Stripe] {
                 let (_, document) = sent(code, format);
                 let is_one = document["error"]["type"] == "idempotency_error";
-                assert_eq!(is_one, code == ErrorCode::KeyReused, "{document}");
+                assert_eq!(is_one, code == Code::KeyReused, "{document}");
             }
         }
     }
 
     #[test]
     fn stripes_sdks_get_the_status_and_the_code_that_they_know() {
-        let (status, document) = sent(ErrorCode::KeyReused, ErrorFormat::Stripe);
+        let (status, document) = sent(Code::KeyReused, ErrorFormat::Stripe);
         assert_eq!((status, &document["status"]), (400, &json!(400)));
-        let (status, document) = sent(ErrorCode::InProgress, ErrorFormat::Stripe);
+        let (status, document) = sent(Code::InProgress, ErrorFormat::Stripe);
         assert_eq!((status, &document["code"]), (409, &json!("in-progress")));
         assert_eq!(document["error"]["code"], "idempotency_key_in_use");
     }
@@ -221,15 +218,15 @@ mod tests {
     fn agents_get_exactly_three_members() {
         let message = "It failed. A new key can run the operation twice.";
         for (code, status, r#type, name) in [
-            (ErrorCode::KeyReused, 422, "invalid_request", "idempotency_conflict"),
-            (ErrorCode::InProgress, 409, "invalid_request", "idempotency_in_flight"),
-            (ErrorCode::OutcomeUnknown, 409, "processing_error", "outcome_unknown"),
-            (ErrorCode::SessionLost, 503, "service_unavailable", "session_lost"),
+            (Code::KeyReused, 422, "invalid_request", "idempotency_conflict"),
+            (Code::InProgress, 409, "invalid_request", "idempotency_in_flight"),
+            (Code::OutcomeUnknown, 409, "processing_error", "outcome_unknown"),
+            (Code::SessionLost, 503, "service_unavailable", "session_lost"),
         ] {
             let wanted = json!({ "type": r#type, "code": name, "message": message });
             assert_eq!(sent(code, ErrorFormat::Acp), (status, wanted));
         }
-        let (_, document) = sent(ErrorCode::KeyMissing, ErrorFormat::Acp);
+        let (_, document) = sent(Code::KeyMissing, ErrorFormat::Acp);
         assert_eq!(document["code"], "idempotency_key_required");
     }
 }

@@ -1,7 +1,7 @@
 //! Shows an error of the gateway to a person in a browser.
 
 use http::{HeaderMap, HeaderValue, Response, header};
-use oncegate_core::domain::{Code, ErrorCode};
+use oncegate_core::domain::Code;
 
 use super::{
     body::ResponseBody,
@@ -71,7 +71,7 @@ fn render<B>(
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     let reference = escape(headers.get(REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or(""));
     let (title, advice) = wording(&problem);
-    let (code, detail) = (problem.exact_code().as_str(), escape(&problem.detail));
+    let (code, detail) = (problem.code.as_str(), escape(&problem.detail));
     let page = format!(
         r#"<!doctype html>
 <html lang="en">
@@ -104,7 +104,7 @@ fn wording(problem: &Problem) -> (&'static str, String) {
             let advice = format!(
                 "If you clicked more than once or tried before, an earlier attempt may have gone \
                  through, so first {CHECK}. {}",
-                remedy(problem.exact_code())
+                remedy(problem.code)
             );
             return ("We could not process this attempt", advice);
         }
@@ -116,10 +116,16 @@ fn wording(problem: &Problem) -> (&'static str, String) {
     (title, advice)
 }
 
-fn remedy(code: ErrorCode) -> &'static str {
-    if code == ErrorCode::RequestTooLarge {
+fn remedy(code: Code) -> &'static str {
+    if code == Code::RequestTooLarge {
         "Otherwise, go back and send less text or a smaller file."
-    } else if matches!(code.nearest(), Code::ScopeMissing | Code::HeadersTooLarge) {
+    } else if matches!(
+        code,
+        Code::ScopeMissing
+            | Code::CredentialsInvalid
+            | Code::CallerForbidden
+            | Code::HeadersTooLarge
+    ) {
         "Otherwise, allow cookies, sign in again and reopen the form. If that doesn't help, delete this \
          site's cookies."
     } else if code.retry_same_key() {

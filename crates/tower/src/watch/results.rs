@@ -9,7 +9,7 @@ use std::{
 };
 
 use http::StatusCode;
-use oncegate_core::domain::{Clock, ErrorCode};
+use oncegate_core::domain::{Clock, Code};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -45,7 +45,7 @@ pub(crate) enum Cause {
     Released(StatusCode),
     /// Another status, after which the key is unknown.
     Unknown(StatusCode),
-    Error(ErrorCode),
+    Error(Code),
 }
 
 #[derive(Debug)]
@@ -55,7 +55,7 @@ struct Others {
     /// Since the tally has taken the counts.
     failed: u64,
     /// The same for each error of the gateway.
-    refused: [u64; ErrorCode::ALL.len()],
+    refused: [u64; Code::ALL.len()],
     /// The time and the cause.
     last_failure: Option<(u64, Cause)>,
     streak: Streak,
@@ -80,7 +80,7 @@ impl Results {
         let others = Others {
             taken: (0, 0),
             failed: 0,
-            refused: [0; ErrorCode::ALL.len()],
+            refused: [0; Code::ALL.len()],
             last_failure: None,
             streak: Streak::default(),
         };
@@ -135,7 +135,7 @@ impl Results {
             (Row::FAILED.to_owned(), failed),
             (Row::LAST_SUCCESS.to_owned(), others.taken.1),
         ];
-        for (code, count) in ErrorCode::ALL.iter().zip(&mut others.refused) {
+        for (code, count) in Code::ALL.iter().zip(&mut others.refused) {
             rows.push((format!("{}{}", Row::REFUSED, code.as_str()), mem::take(count)));
         }
         if let Some((at, cause)) = others.last_failure {

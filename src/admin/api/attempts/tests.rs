@@ -67,7 +67,7 @@ impl World {
     async fn end(&self, gateway: usize, times: usize, outcome: Outcome) {
         for _ in 0..times {
             sleep(Duration::from_secs(1)).await;
-            self.gateways[gateway].1.count(outcome, None, StatusCode::OK, Instant::now());
+            self.gateways[gateway].1.count(outcome, StatusCode::OK, Instant::now());
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{ErrorCode, Scope};
+use oncegate_core::domain::{Code, Scope};
 
 use super::{
     key::Received,
@@ -39,7 +39,7 @@ pub(super) async fn check_signature(
     verifier.count_signature(result.is_ok());
     result.map_err(|error| {
         let detail = format!("This delivery can't be verified: {error}.");
-        let problem = Problem::new(ErrorCode::SignatureInvalid, KnownOutcome::NotSent, detail);
+        let problem = Problem::new(Code::SignatureInvalid, KnownOutcome::NotSent, detail);
         Lack::new(Reason::Unverified, problem.with_status(webhook.scheme.refusal_status()))
     })
 }
