@@ -4,7 +4,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use libfuzzer_sys::fuzz_target;
-use oncegate_core::domain::{IdempotencyKey, KeyFormat, KeyRules};
+use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, KeyFormat};
 
 const NAME: HeaderName = HeaderName::from_static("idempotency-key");
 const MAX_LENGTH: usize = 40;
@@ -47,7 +47,7 @@ fuzz_target!(|line: &[u8]| {
     let Ok(value) = HeaderValue::from_bytes(line) else { return };
     let headers = HeaderMap::from_iter([(NAME, value)]);
     let read = |format| {
-        let rules = KeyRules { max_length: MAX_LENGTH, format };
+        let rules = AcceptedKeys { max_length: MAX_LENGTH, format };
         let key = IdempotencyKey::read(&headers, &NAME, rules).ok()?.expect("there is a line");
         Some(key.as_str().to_owned())
     };

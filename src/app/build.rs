@@ -21,7 +21,7 @@ use tracing::level_filters::LevelFilter;
 use super::descriptors::{Descriptors, MAX_ADMIN_CONNECTIONS};
 use crate::{
     admin::Access,
-    config::{ListenTls, Model},
+    config::{Config, ListenTls},
     gateway::{Gateway, NamedVerifier, Route, proxy::Upstream},
     server,
     telemetry::log,
@@ -40,12 +40,12 @@ const LINGER: Duration = Duration::from_secs(2);
 /// How long clients can read their answers after a drain timed out and their requests were aborted.
 const ABORT_GRACE: Duration = Duration::from_secs(1);
 
-pub(super) fn log(config: &Model) -> log::Settings {
+pub(super) fn log(config: &Config) -> log::Settings {
     log::Settings { format: config.log.format, level: LevelFilter::from_level(config.log.level) }
 }
 
 /// The public listener.
-pub(super) fn public_server(config: &Model) -> Result<server::Settings, tls::Mistake> {
+pub(super) fn public_server(config: &Config) -> Result<server::Settings, tls::Mistake> {
     let listen = &config.listen;
     Ok(server::Settings {
         tls: listen.tls.as_ref().map(certificates).transpose()?,
@@ -59,7 +59,7 @@ fn certificates(tls: &ListenTls) -> Result<Arc<Reloaded<tls::Acceptance>>, tls::
 }
 
 /// What both listeners have in common. They speak plain HTTP.
-fn server(config: &Model) -> server::Settings {
+fn server(config: &Config) -> server::Settings {
     let bytes = |code, detail| Problem::new(code, KnownOutcome::NotSent, detail).to_closing_bytes();
     server::Settings {
         address: config.listen.address,
@@ -91,7 +91,7 @@ fn server(config: &Model) -> server::Settings {
     }
 }
 
-pub(super) fn drain(config: &Model) -> server::Drain {
+pub(super) fn drain(config: &Config) -> server::Drain {
     server::Drain {
         delay: config.drain_delay,
         timeout: config.drain_timeout,
@@ -100,7 +100,7 @@ pub(super) fn drain(config: &Model) -> server::Drain {
 }
 
 /// The admin listener has the time limits of the public one, but its own connections.
-pub(super) fn admin_server(config: &Model) -> Result<server::Settings, tls::Mistake> {
+pub(super) fn admin_server(config: &Config) -> Result<server::Settings, tls::Mistake> {
     Ok(server::Settings {
         address: config.admin.address,
         tls: config.admin_tls.as_ref().map(certificates).transpose()?,
@@ -112,12 +112,12 @@ pub(super) fn admin_server(config: &Model) -> Result<server::Settings, tls::Mist
 }
 
 /// The credentials that the operator's API accepts.
-pub(super) fn access(config: &Model) -> Access {
+pub(super) fn access(config: &Config) -> Access {
     Access { token: config.admin.token.clone(), operators: config.operators.clone() }
 }
 
 pub(crate) fn shared(
-    config: &Model,
+    config: &Config,
     arbiter: Arbiter,
     tally: &Tally,
     tracer: Tracer,
@@ -134,14 +134,14 @@ pub(crate) fn shared(
     shared
 }
 
-pub(super) fn set_quotas(config: &Model, shared: &Shared, descriptors: Descriptors) {
+pub(super) fn set_quotas(config: &Config, shared: &Shared, descriptors: Descriptors) {
     config.plan().set_quotas(shared, descriptors.max_in_flight(config.limits.max_in_flight));
 }
 
 /// Builds the upstreams in the order of the file. Reuses unchanged ones from `former`, with
 /// their connections and counts.
 pub(super) fn upstreams(
-    config: &Model,
+    config: &Config,
     former: &[Arc<Upstream>],
 ) -> Result<Vec<Arc<Upstream>>, tls::Mistake> {
     let former: HashMap<_, _> = former.iter().map(|it| (it.name(), it)).collect();
@@ -154,14 +154,14 @@ pub(super) fn upstreams(
 
 /// Starts the verifiers. Unchanged ones continue those in `former`.
 pub(super) fn start_verifiers(
-    config: &Model,
+    config: &Config,
     former: &[NamedVerifier],
 ) -> Result<(), tls::Mistake> {
     config.verifiers.iter().try_for_each(|verifier| verifier.start(former))
 }
 
 pub(crate) fn gateway(
-    config: &Model,
+    config: &Config,
     shared: &Shared,
     upstreams: &[Arc<Upstream>],
     disputes: &Disputes,

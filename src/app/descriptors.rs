@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::{config::Model, server::max_leaving};
+use crate::{config::Config, server::max_leaving};
 
 /// Connections to the admin address.
 pub(super) const MAX_ADMIN_CONNECTIONS: usize = 256;
@@ -33,7 +33,7 @@ pub(crate) struct Descriptors {
 
 impl Descriptors {
     /// Raises the limit of open files as far as the system allows, and divides it.
-    pub(crate) fn claim(config: &Model, workers: usize) -> Self {
+    pub(crate) fn claim(config: &Config, workers: usize) -> Self {
         let limit = raise_limit();
         let admin = MAX_ADMIN_CONNECTIONS + max_leaving(MAX_ADMIN_CONNECTIONS);
         let reserved = count(admin) + PER_PROCESS + PER_WORKER * count(workers);

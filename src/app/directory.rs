@@ -3,7 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{
-    Caller, ClaimValues, Clock, IdempotencyKey, KeyId, KeyRules, NotResent, ReferenceSource,
+    AcceptedKeys, Caller, ClaimValues, Clock, IdempotencyKey, KeyId, NotResent, ReferenceSource,
     References, StoredKey, Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
@@ -20,7 +20,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::modes;
 use crate::{
     admin::{self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded, RouteSummary},
-    config::{Model, RouteModel, Setup},
+    config::{Config, Route, Setup},
     gateway::{probe::Prober, refuses_retry},
 };
 
@@ -41,7 +41,7 @@ pub(super) struct Directory {
 }
 
 /// Computes the id of a key as the gateway does for a request.
-pub(crate) fn id_of_key(config: &Model, name: &KeyName) -> Result<KeyId, NameError> {
+pub(crate) fn id_of_key(config: &Config, name: &KeyName) -> Result<KeyId, NameError> {
     let route = config.routes.iter().find(|route| route.name == name.route);
     let route = route.ok_or(NameError::NoRoute)?;
     let rules = route.idempotency.as_ref().ok_or(NameError::NotKeyed)?;
@@ -101,7 +101,7 @@ impl admin::Directory for Directory {
     fn trimmed_order(&self, name: &KeyName) -> Option<KeyName> {
         let config = self.config.borrow();
         let route = config.routes.iter().find(|route| route.name == name.route)?;
-        let key = IdempotencyKey::from_written(name.key.as_bytes(), KeyRules::ANY).ok()?;
+        let key = IdempotencyKey::from_written(name.key.as_bytes(), AcceptedKeys::ANY).ok()?;
         let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
         Some(KeyName { key, ..name.clone() })
     }
@@ -181,7 +181,7 @@ impl admin::Directory for Directory {
 
     fn keyless_routes(&self) -> Vec<String> {
         let config = self.config.borrow();
-        let is_keyless = |route: &&RouteModel| {
+        let is_keyless = |route: &&Route| {
             route.idempotency.iter().chain(&route.watched).any(|rules| rules.keyless.is_some())
         };
         config.routes.iter().filter(is_keyless).map(|route| route.name.clone()).collect()
@@ -189,7 +189,7 @@ impl admin::Directory for Directory {
 
     fn client_key_routes(&self) -> Vec<String> {
         let config = self.config.borrow();
-        let has_client_keys = |route: &&RouteModel| {
+        let has_client_keys = |route: &&Route| {
             let rules = route.idempotency.as_ref();
             rules.is_some_and(|it| it.keyless.is_none() && KeyKind::of_route(it) == KeyKind::Client)
         };
@@ -197,7 +197,7 @@ impl admin::Directory for Directory {
     }
 
     fn unsearchable_routes(&self) -> Vec<(String, &'static str)> {
-        let reason = |route: &RouteModel| {
+        let reason = |route: &Route| {
             let Some(rules) = &route.idempotency else {
                 return route.watched.as_ref().map(|_| "Routes with `mode: watch` store no keys");
             };
@@ -313,7 +313,7 @@ impl admin::Directory for Directory {
     }
 
     fn routes(&self) -> Vec<RouteSummary> {
-        let summary = |route: &RouteModel| {
+        let summary = |route: &Route| {
             let rules = route.idempotency.as_ref();
             let parts = rules.map(|rules| rules.scope.parts()).unwrap_or_default();
             RouteSummary {

@@ -8,7 +8,7 @@ use oncegate_ledger::{
     backend::{IfInUse, OpenError, Opened},
 };
 use oncegate_tower::{
-    common::{LedgerKindModel, Plan},
+    common::{LedgerKind, Plan},
     routing::Disputes,
 };
 use tokio::{
@@ -38,7 +38,7 @@ pub(super) async fn open(
     let mut ledger = config.ledger.clone();
     if if_missing == IfMissing::Create {
         warn_about_init(config);
-        if let LedgerKindModel::ZooKeeper(zookeeper) = &mut ledger.kind
+        if let LedgerKind::ZooKeeper(zookeeper) = &mut ledger.kind
             && zookeeper.creation == Creation::Never
         {
             // The first session creates the ledger. A task beside it could be slower, and the start would

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::{config::Model, verifier::Verifier};
+use crate::{config::Config, verifier::Verifier};
 
 /// A verifier of a protected route has got no keys in time.
 #[derive(Debug, thiserror::Error)]
@@ -27,13 +27,13 @@ const RESTART_LIMIT: Duration = Duration::from_secs(30);
 const RELOAD_LIMIT: Duration = Duration::from_secs(5);
 
 /// The names of the verifiers that already refuse payments for lack of keys.
-pub(super) fn lacking(config: &Model) -> Vec<&str> {
+pub(super) fn lacking(config: &Config) -> Vec<&str> {
     of_protected_routes(config).filter(|it| it.lacks_keys()).map(name).collect()
 }
 
 /// Waits for the keys of a new process, except for those that the old one is `lacking`, too. Its
 /// verifiers must have started. Cancel safe.
-pub(super) async fn before_takeover(config: &Model, lacking: &[String]) -> Result<(), NoKeys> {
+pub(super) async fn before_takeover(config: &Config, lacking: &[String]) -> Result<(), NoKeys> {
     let needed =
         of_protected_routes(config).filter(|it| !lacking.iter().any(|old| old == name(it)));
     wait(needed.collect(), RESTART_LIMIT).await
@@ -41,7 +41,7 @@ pub(super) async fn before_takeover(config: &Model, lacking: &[String]) -> Resul
 
 /// Waits for the keys of each verifier that works in the `old` configuration, and has another source
 /// in the `new` one. A file is left out, because emptying it is the way to revoke its keys. Cancel safe.
-pub(super) async fn before_reload(old: &Model, new: &Model) -> Result<(), NoKeys> {
+pub(super) async fn before_reload(old: &Config, new: &Config) -> Result<(), NoKeys> {
     let working: Vec<_> =
         of_protected_routes(old).filter(|it| !it.lacks_keys()).map(name).collect();
     let needed = of_protected_routes(new)
@@ -63,7 +63,7 @@ async fn wait(verifiers: Vec<&Verifier>, limit: Duration) -> Result<(), NoKeys> 
 }
 
 /// A route in shadow mode forwards what its verifier can't check, and `admin.sso` sees no payment.
-fn of_protected_routes(config: &Model) -> impl Iterator<Item = &Verifier> {
+fn of_protected_routes(config: &Config) -> impl Iterator<Item = &Verifier> {
     let rules = config.routes.iter().filter_map(|route| route.idempotency.as_ref());
     let names: Vec<_> = rules.filter_map(|it| Some(it.verifier.as_ref()?.name())).collect();
     let used = config.verifiers.iter().filter(move |it| names.contains(&it.name()));

@@ -12,7 +12,7 @@ use oncegate_core::tls::{Acceptance, Reloaded};
 
 use super::{RunError, build, descriptors::Descriptors, handover::Sockets};
 use crate::{
-    config::Model,
+    config::Config,
     server::{self, Bound, Server},
 };
 
@@ -33,7 +33,7 @@ pub(super) struct Listeners {
 
 impl Listeners {
     pub(super) fn open(
-        config: &Model,
+        config: &Config,
         descriptors: &Descriptors,
         inherited: Sockets,
     ) -> Result<Self, RunError> {

@@ -9,7 +9,7 @@ use oncegate_core::{
 };
 use sha2::{Digest, Sha256};
 
-use super::model::Model;
+use super::model::Config;
 
 /// The fields of a section `tls` that name a file.
 pub(super) const TLS_FILES: [&str; 4] = ["ca", "client_ca", "certificate", "private_key"];
@@ -19,7 +19,7 @@ const MAX_FILE: u64 = 1 << 20;
 
 /// Hashes the checked settings, with the values of their references, and the certificates and keys that
 /// they name. Secrets could be guessed from the result, so it is one, too.
-pub(super) fn digest(tree: &Node, config: &Model) -> Secret {
+pub(super) fn digest(tree: &Node, config: &Config) -> Secret {
     let mut digest = Sha256::new();
     add_node(&mut digest, tree, "");
     // The checked tree doesn't show whether a limit was written or is a default.

@@ -1,4 +1,4 @@
-//! Writes a [`Model`] as JSON, with all defaults and without secrets.
+//! Writes a [`Config`] as JSON, with all defaults and without secrets.
 //!
 //! This reads the model's fields, and never grows. All other settings are
 //! [derived from the field table](super::extra).
@@ -15,22 +15,22 @@ use oncegate_embedded::Durability;
 use oncegate_ledger::Takeover;
 use oncegate_tower::{
     arbiter::Responses,
-    common::{LedgerKindModel, LedgerModel},
+    common::{Ledger, LedgerKind},
     idempotency,
     probe::Rule,
 };
 use oncegate_zookeeper::{self as zookeeper, Auth, record_store as records};
 use serde_json::{Map, Value, json};
 
-use super::model::{ListenTls, Model, RouteModel, UpstreamModel};
+use super::model::{Config, ListenTls, Route, Upstream};
 use crate::gateway::proxy;
 
 /// Replaces each secret.
 pub(super) const HIDDEN: &str = "<hidden>";
 
-// === impl Model ===
+// === impl Config ===
 
-impl Model {
+impl Config {
     /// The configuration as JSON with masked secrets. Read as a file, it gives the same configuration,
     /// apart from the secrets. But its limits are then written, so they lend nothing.
     pub(crate) fn to_masked_json(&self) -> Value {
@@ -81,7 +81,7 @@ impl Model {
         }))
     }
 
-    fn route(&self, route: &RouteModel) -> Value {
+    fn route(&self, route: &Route) -> Value {
         let methods = |methods: &Vec<Method>| strings(methods);
         json!({
             "name": route.name,
@@ -105,15 +105,15 @@ impl Model {
     }
 }
 
-fn ledger(ledger: &LedgerModel) -> Value {
+fn ledger(ledger: &Ledger) -> Value {
     let (kind, section, store) = match &ledger.kind {
-        LedgerKindModel::Embedded(Durability::Fsync { path }) => {
+        LedgerKind::Embedded(Durability::Fsync { path }) => {
             ("embedded", json!({ "durability": "fsync", "path": path.display().to_string() }), None)
         }
-        LedgerKindModel::Embedded(Durability::Memory) => {
+        LedgerKind::Embedded(Durability::Memory) => {
             ("embedded", json!({ "durability": "memory" }), None)
         }
-        LedgerKindModel::ZooKeeper(configured) => {
+        LedgerKind::ZooKeeper(configured) => {
             let ensemble = &configured.ensemble;
             let section = json!({
                 "servers": ensemble.servers,
@@ -127,7 +127,7 @@ fn ledger(ledger: &LedgerModel) -> Value {
             ("zookeeper", section, records(configured))
         }
         // Its section is derived from the field table.
-        LedgerKindModel::Shared(store) => (store.driver().kind(), Value::Null, None),
+        LedgerKind::Shared(store) => (store.driver().kind(), Value::Null, None),
     };
     json!({ "kind": kind, "timeout": duration(ledger.timeout), kind: section, "records": store })
 }
@@ -150,7 +150,7 @@ fn records(ledger: &zookeeper::Configured) -> Option<Value> {
     }))
 }
 
-fn upstream(upstream: &UpstreamModel) -> Value {
+fn upstream(upstream: &Upstream) -> Value {
     let base = &upstream.rewrite.base_path;
     let scheme = if upstream.tls.is_some() { "https" } else { "http" };
     json!({

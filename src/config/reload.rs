@@ -1,13 +1,13 @@
 //! Finds changes that need a restart.
 
 use oncegate_ledger::conflict::refused_change;
-use oncegate_tower::common::LedgerKindModel;
+use oncegate_tower::common::LedgerKind;
 
-use super::model::Model;
+use super::model::Config;
 
-// === impl Model ===
+// === impl Config ===
 
-impl Model {
+impl Config {
     /// The changes in `new` that need a restart, a sentence each. Empty if a reload can apply them.
     ///
     /// These are changes of a listener or the ledger, and changes after which a retry would run as a
@@ -43,15 +43,13 @@ impl Model {
             return None;
         }
         let other_servers = match (&self.ledger.kind, &new.ledger.kind) {
-            (LedgerKindModel::Embedded(old), LedgerKindModel::Embedded(new)) if old == new => None,
-            (LedgerKindModel::ZooKeeper(old), LedgerKindModel::ZooKeeper(new))
+            (LedgerKind::Embedded(old), LedgerKind::Embedded(new)) if old == new => None,
+            (LedgerKind::ZooKeeper(old), LedgerKind::ZooKeeper(new))
                 if old.ensemble.root == new.ensemble.root =>
             {
                 (old.ensemble.servers != new.ensemble.servers).then_some("ensemble")
             }
-            (LedgerKindModel::Shared(old), LedgerKindModel::Shared(new))
-                if place(old) == place(new) =>
-            {
+            (LedgerKind::Shared(old), LedgerKind::Shared(new)) if place(old) == place(new) => {
                 (old.driver().servers() != new.driver().servers()).then_some("cluster")
             }
             _ => return Some(format!("`ledger` names another place; after a restart {LOST}")),

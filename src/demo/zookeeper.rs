@@ -4,7 +4,7 @@ use std::{any::Any, collections::BTreeMap, str::FromStr};
 
 use http::{HeaderMap, HeaderValue};
 use oncegate_core::{BoxError, domain::CertificateNames, telemetry::Chain};
-use oncegate_tower::common::LedgerKindModel;
+use oncegate_tower::common::LedgerKind;
 use oncegate_zookeeper::{Configured, RootSession, znode_of};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::signal::unix::{SignalKind, signal};
@@ -17,7 +17,7 @@ use crate::{
         self, RunError,
         signals::{Signals, stop_requested},
     },
-    config::{Model, Setup},
+    config::{Config, Setup},
 };
 
 /// The servers of `--zookeeper`, with the name of a new root.
@@ -63,7 +63,7 @@ impl FromStr for Ensemble {
         let root = format!("/oncegate-demo-{:08x}", Uuid::new_v4().as_fields().0);
         let values = [("SERVERS".to_owned(), servers.to_owned()), ("ROOT".to_owned(), root)];
         let setup = Setup::parse("demo", CONFIG.as_bytes(), &BTreeMap::from(values));
-        if let Ok(LedgerKindModel::ZooKeeper(ledger)) = setup.map(|it| it.config.ledger.kind) {
+        if let Ok(LedgerKind::ZooKeeper(ledger)) = setup.map(|it| it.config.ledger.kind) {
             return Ok(Self(Box::new(ledger)));
         }
         Err("write each server once as `host:port`, like `zk1:2181,zk2:2181`; a chroot like \
@@ -80,7 +80,7 @@ impl Ensemble {
     ) -> Result<(), EnsembleError> {
         let (servers, root) = (self.0.ensemble.servers.join(","), self.0.ensemble.root.clone());
         let mut config = configuration(settings);
-        config.ledger.kind = LedgerKindModel::ZooKeeper((*self.0).clone());
+        config.ledger.kind = LedgerKind::ZooKeeper((*self.0).clone());
         let backend: Box<dyn Any> = config.plan().backend();
         let session = RootSession::open(*backend.downcast().expect("the kind is ZooKeeper")).await;
         let session = session
@@ -131,7 +131,7 @@ impl Ensemble {
 }
 
 /// The znode of the key whose lock the tour shows.
-fn locked_znode(config: &Model, root: &str) -> String {
+fn locked_znode(config: &Config, root: &str) -> String {
     let mut scope = HeaderMap::new();
     scope.insert("x-api-key", HeaderValue::from_static("shop-1"));
     let (route, key) = ("charges".to_owned(), "order-lock".to_owned());

@@ -12,7 +12,7 @@ use tokio::{task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    config::Model,
+    config::Config,
     gateway::proxy::{
         Endpoint, HealthCheck, KeyedConnections, ServerTls, Settings, check_health, examine,
         look_up, speaks_only_http2,
@@ -36,7 +36,7 @@ const ONLY_HTTP2: &str = "speaks only HTTP/2, but the gateway sends HTTP/1.1; en
                           the API, or write a port that has it";
 
 /// One finding for each address, in the order of the file.
-pub(super) async fn upstreams(config: &Model, stop: &CancellationToken) -> Vec<Finding> {
+pub(super) async fn upstreams(config: &Config, stop: &CancellationToken) -> Vec<Finding> {
     let mut checks = JoinSet::new();
     for (number, upstream) in config.upstreams.iter().enumerate() {
         for endpoint in &upstream.endpoints {

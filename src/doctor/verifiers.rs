@@ -4,10 +4,10 @@ use oncegate_ledger::{Finding, Severity};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::{config::Model, gateway::NamedVerifier};
+use crate::{config::Config, gateway::NamedVerifier};
 
 /// One finding for each verifier, in the order of the file.
-pub(super) async fn verifiers(config: &Model, stop: &CancellationToken) -> Vec<Finding> {
+pub(super) async fn verifiers(config: &Config, stop: &CancellationToken) -> Vec<Finding> {
     let numbered = config.verifiers.iter().cloned().enumerate();
     let checks: JoinSet<_> =
         numbered.map(|(place, verifier)| async move { (place, check(&verifier).await) }).collect();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::settings::Measure;
-use oncegate_tower::common::LedgerKindModel;
+use oncegate_tower::common::LedgerKind;
 use oncegate_zookeeper::{USUAL_RECORD_BYTES, keys_that_fit};
 
 use super::{
@@ -124,7 +124,7 @@ struct Room {
 
 /// `None` for other ledgers.
 fn room(setup: &Setup) -> Option<Room> {
-    let LedgerKindModel::ZooKeeper(zookeeper) = &setup.ledger.kind else { return None };
+    let LedgerKind::ZooKeeper(zookeeper) = &setup.ledger.kind else { return None };
     let rules =
         setup.routes.iter().filter_map(|it| it.idempotency.as_ref().or(it.watched.as_ref()));
     let seconds = rules.map(|it| it.policy.retention.completed).max()?.as_secs().max(1);
@@ -168,7 +168,7 @@ fn note(setup: &Setup) -> Option<String> {
 
 /// Names the alternatives to a heap that is too large for ZooKeeper alone.
 fn election_note(setup: &Setup) -> Option<String> {
-    let LedgerKindModel::ZooKeeper(zookeeper) = &setup.ledger.kind else { return None };
+    let LedgerKind::ZooKeeper(zookeeper) = &setup.ledger.kind else { return None };
     (zookeeper.heap? > RECOMMENDED_HEAP && zookeeper.records.is_none()).then(|| {
         format!(
             "above a heap of {}, each ZooKeeper election can stop payments for minutes, because a new \

@@ -12,10 +12,10 @@ use oncegate_tower::{
 };
 
 use super::{api::Api, key::Key, notes, operation::Operation};
-use crate::config::{Model, Report, RouteModel};
+use crate::config::{Config, Report, Route};
 
 /// The route of a request, or why the gateway refuses it.
-type Routed<'a> = Result<&'a RouteModel, Option<Code>>;
+type Routed<'a> = Result<&'a Route, Option<Code>>;
 
 /// Why the routes don't fit an operation.
 enum Mismatch {
@@ -27,16 +27,16 @@ enum Mismatch {
 
 impl Api {
     /// Passes if each declared key is protected, and no other operation needs a key.
-    pub(crate) fn audit(&self, model: &Model) -> Report {
+    pub(crate) fn audit(&self, model: &Config) -> Report {
         self.compare(model, false)
     }
 
     /// The findings for a file in shadow mode, which will be the `model` after the switch to protection.
-    pub(crate) fn audit_before_switch(&self, model: &Model) -> String {
+    pub(crate) fn audit_before_switch(&self, model: &Config) -> String {
         self.compare(model, true).text
     }
 
-    fn compare(&self, model: &Model, is_shadow: bool) -> Report {
+    fn compare(&self, model: &Config, is_shadow: bool) -> Report {
         let (finder, hosts) = (model.finder(), self.hosts_in(model));
         let routed = self.operations.values().map(|operation| {
             let path = operation.example();
@@ -137,7 +137,7 @@ impl Api {
     }
 
     /// The hosts that clients name: those of the API that have routes, or else any.
-    fn hosts_in<'a>(&self, model: &'a Model) -> BTreeSet<&'a str> {
+    fn hosts_in<'a>(&self, model: &'a Config) -> BTreeSet<&'a str> {
         let all = || model.routes.iter().map(|it| it.matching.host.as_deref().unwrap_or_default());
         let named: BTreeSet<_> = all().filter(|host| self.hosts.contains(*host)).collect();
         if named.is_empty() { all().collect() } else { named }
@@ -146,7 +146,7 @@ impl Api {
 
 /// Returns the operation's key with its protection, or `None` if it needs none.
 fn judge<'a>(
-    model: &Model,
+    model: &Config,
     operation: &'a Operation,
     route: &Routed<'a>,
 ) -> Result<Option<(&'a Key, &'a Protection)>, Mismatch> {
@@ -200,7 +200,7 @@ fn judge<'a>(
 }
 
 /// Whether no request with the declared key passes unprotected, and some pass.
-fn reads(route: &RouteModel, rules: &Protection, operation: &Operation, key: &Key) -> bool {
+fn reads(route: &Route, rules: &Protection, operation: &Operation, key: &Key) -> bool {
     let sources = rules.key_from.as_ref().map(KeySources::names).unwrap_or_default();
     let header = key.header.iter().map(|name| rules.header == **name);
     // A route can have its own names for placeholders.

@@ -20,7 +20,7 @@ use super::{
     routed::Routed,
     stand_ins, unprotected,
 };
-use crate::{config::Model, gateway::NamedVerifier, verifier::Kind};
+use crate::{config::Config, gateway::NamedVerifier, verifier::Kind};
 
 /// What qualifies the number of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ const BYTES: &str =
 const MAX_DIFFERENCES: usize = 20;
 
 pub(super) fn of(
-    config: &Model,
+    config: &Config,
     case: Case,
     sent: [&Routed<'_>; 2],
     seen: &Seen,
@@ -109,7 +109,7 @@ fn merged(sent: [&Routed<'_>; 2]) -> Option<String> {
 }
 
 /// Whether a service would read the callers' claims from headers that differ.
-fn may_be_two_callers(config: &Model, rules: &Protection, sent: [&Routed<'_>; 2]) -> bool {
+fn may_be_two_callers(config: &Config, rules: &Protection, sent: [&Routed<'_>; 2]) -> bool {
     let is_remote = matches!(
         stand_ins::verifier_kind(config, rules),
         Some(Kind::Introspection(_) | Kind::ForwardAuth(_))
@@ -123,7 +123,7 @@ fn may_be_two_callers(config: &Model, rules: &Protection, sent: [&Routed<'_>; 2]
     is_remote && rules.scope.claims().next().is_some() && one != other
 }
 
-fn refusal(config: &Model, sent: &Routed<'_>, problem: &Problem) -> String {
+fn refusal(config: &Config, sent: &Routed<'_>, problem: &Problem) -> String {
     let is = |code: Code| problem.code == code;
     let remedy = if is(Code::NoRoute) || is(Code::BadRequest) && sent.route.is_none() {
         unprotected::nearest(config, sent)

@@ -36,7 +36,7 @@ use self::{
     routed::Routed,
     world::{Answer, World},
 };
-use crate::config::{ConfigError, Model, Setup, render_errors};
+use crate::config::{Config, ConfigError, Setup, render_errors};
 
 /// What a configuration does with the duplicates of a request. It has no value from the request.
 #[derive(Debug)]
@@ -172,7 +172,7 @@ async fn run(
 
 /// `response` replaces the API's usual one.
 async fn play(
-    config: &Model,
+    config: &Config,
     case: Case,
     sent: [&Routed<'_>; 2],
     response: Option<&Response<Bytes>>,
@@ -184,7 +184,7 @@ async fn play(
 }
 
 /// Lets the API refuse an order in the usual ways, and says which of them block it.
-async fn refusals(config: &Model, sent: &Routed<'_>) -> Result<Option<String>, TrialError> {
+async fn refusals(config: &Config, sent: &Routed<'_>) -> Result<Option<String>, TrialError> {
     if !key::is_order(sent) {
         return Ok(None);
     }

@@ -15,14 +15,14 @@ use super::{
     routed::Routed,
 };
 use crate::{
-    config::{Model, Setup, batch_advice},
+    config::{Config, Setup, batch_advice},
     gateway::proxy::Forwarding,
 };
 
 /// In bytes. A shorter order would be found in names like `step-2`.
 const MIN_PREFIXED_ORDER: usize = 3;
 
-pub(super) fn of(config: &Model, captured: &[&Routed<'_>]) -> Vec<String> {
+pub(super) fn of(config: &Config, captured: &[&Routed<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(sent) = captured.first().filter(|sent| sent.protected().is_some()) {
         notes.extend(compared::notes(sent));
@@ -145,7 +145,7 @@ fn references(sent: &Routed<'_>) -> Option<String> {
     found.into_iter().chain(missing).reduce(|found, missing| format!("{found} {missing}"))
 }
 
-fn removed_scheme(config: &Model, sent: &Routed<'_>) -> Option<String> {
+fn removed_scheme(config: &Config, sent: &Routed<'_>) -> Option<String> {
     let upstream = config.upstream_of(sent.route.filter(|_| sent.has_forwarded_scheme())?);
     let name = &upstream.name;
     let cause = match upstream.rewrite.forwarding {

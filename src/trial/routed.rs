@@ -23,12 +23,12 @@ use oncegate_tower::{
 };
 
 use super::names::listed;
-use crate::config::{Model, RouteModel};
+use crate::config::{Config, Route};
 
 pub(super) struct Routed<'a> {
     /// As the server would pass it on.
     pub(super) request: Request<Bytes>,
-    pub(super) route: Option<&'a RouteModel>,
+    pub(super) route: Option<&'a Route>,
     /// The route's `idempotency`, in any mode, if it covers the request's method.
     pub(super) rules: Option<&'a Protection>,
     pub(super) key: Option<Key>,
@@ -41,7 +41,7 @@ pub(super) struct Routed<'a> {
 // === impl Routed ===
 
 impl<'a> Routed<'a> {
-    pub(super) async fn of(config: &'a Model, mut request: Request<Bytes>) -> Self {
+    pub(super) async fn of(config: &'a Config, mut request: Request<Bytes>) -> Self {
         request.headers_mut().entry(HOST).or_insert(HeaderValue::from_static("localhost"));
         let (method, host) = (request.method(), Target::of(&request).host);
         let index = config.finder().find(method, host, request.uri().path()).ok();

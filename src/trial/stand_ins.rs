@@ -17,7 +17,7 @@ use super::{
     routed::Routed,
 };
 use crate::{
-    config::{Model, Setup},
+    config::{Config, Setup},
     verifier::Kind,
 };
 
@@ -29,7 +29,7 @@ pub(super) fn missing_secret<'a>(sent: &Routed<'_>, lacking: &'a [String]) -> Op
     lacking.iter().find(|field| fields.contains(field))
 }
 
-pub(super) fn verifier_kind<'a>(config: &'a Model, rules: &Protection) -> Option<&'a Kind> {
+pub(super) fn verifier_kind<'a>(config: &'a Config, rules: &Protection) -> Option<&'a Kind> {
     let name = rules.verifier.as_ref()?.name();
     Some(&config.verifiers.iter().find(|it| it.name() == name)?.settings().kind)
 }
@@ -93,7 +93,7 @@ fn expiry(sent: &Routed<'_>) -> Option<String> {
     Some(format!("A duplicate comes within {}. A later one runs again.", sent.retention()?))
 }
 
-fn of_route(config: &Model, rules: &Protection) -> Vec<String> {
+fn of_route(config: &Config, rules: &Protection) -> Vec<String> {
     let mut notes = Vec::from_iter(releases(rules));
     notes.extend(verifier(config, rules));
     if rules.scope.certificate_names().next().is_some() {
@@ -144,7 +144,7 @@ fn releases(rules: &Protection) -> Option<String> {
     })
 }
 
-fn verifier(config: &Model, rules: &Protection) -> Option<String> {
+fn verifier(config: &Config, rules: &Protection) -> Option<String> {
     let name = rules.verifier.as_ref()?.name();
     let kind = verifier_kind(config, rules)?;
     Some(match kind {

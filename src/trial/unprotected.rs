@@ -7,13 +7,13 @@ use oncegate_tower::{
 };
 
 use super::{key, names::shown, routed::Routed};
-use crate::config::{Model, RouteModel};
+use crate::config::{Config, Route};
 
 /// The most characters of a path that are compared.
 const MAX_COMPARED: usize = 200;
 
 /// `None` if the request is protected.
-pub(super) fn why(config: &Model, sent: &Routed<'_>) -> Option<String> {
+pub(super) fn why(config: &Config, sent: &Routed<'_>) -> Option<String> {
     let route = sent.route?;
     let name = &route.name;
     let Some(rules) = sent.rules else {
@@ -43,7 +43,7 @@ pub(super) fn why(config: &Model, sent: &Routed<'_>) -> Option<String> {
 
 /// The advice for a request that is near a route of orders. After the `change` to that route, a refund
 /// would count as a duplicate of its order's payment.
-fn new_route(route: &RouteModel, sent: &Routed<'_>, change: &str) -> Option<String> {
+fn new_route(route: &Route, sent: &Routed<'_>, change: &str) -> Option<String> {
     let rules = route.idempotency.as_ref().or(route.watched.as_ref())?;
     key::names_order(rules).then(|| {
         format!(
@@ -71,13 +71,13 @@ pub(super) fn without_key(sent: &Routed<'_>) -> String {
 }
 
 /// Names the protected path that is most like the request's, and what keeps the request from it.
-pub(super) fn nearest(config: &Model, sent: &Routed<'_>) -> String {
+pub(super) fn nearest(config: &Config, sent: &Routed<'_>) -> String {
     let target = Target::of(&sent.request);
     let cut = |path: &str| path.chars().take(MAX_COMPARED).collect::<String>();
-    let has_host = |route: &RouteModel| {
+    let has_host = |route: &Route| {
         route.matching.host.as_ref().is_none_or(|host| host.eq_ignore_ascii_case(target.host))
     };
-    let distance = |&(route, path): &(&RouteModel, &PathPattern)| {
+    let distance = |&(route, path): &(&Route, &PathPattern)| {
         let edits = strsim::levenshtein(&cut(path.text()), &cut(&target.path));
         (!path.matches(&target.path), edits, !has_host(route))
     };

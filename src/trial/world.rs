@@ -13,7 +13,7 @@ use oncegate_embedded::Durability;
 use oncegate_ledger::backend::{IfInUse, OpenError, Opened};
 use oncegate_tower::{
     arbiter::Arbiter,
-    common::LedgerKindModel,
+    common::LedgerKind,
     idempotency::RouteVerifier,
     message::problem::{KnownOutcome, Problem},
     watch::Tally,
@@ -23,7 +23,7 @@ use tower::ServiceExt;
 use super::{api::Api, routed::Routed};
 use crate::{
     app::{build, descriptors::Descriptors},
-    config::Model,
+    config::Config,
     gateway::{Gateway, OfflineVerifier, proxy::Upstream},
 };
 
@@ -50,9 +50,9 @@ const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_HEADER_LINES: usize = 100;
 
 /// The same configuration with a ledger in memory, and with verifiers that call no service.
-pub(super) fn offline(file: &Model) -> Model {
-    let mut config = Model { ledger_id: None, ..file.clone() };
-    config.ledger.kind = LedgerKindModel::Embedded(Durability::Memory);
+pub(super) fn offline(file: &Config) -> Config {
+    let mut config = Config { ledger_id: None, ..file.clone() };
+    config.ledger.kind = LedgerKind::Embedded(Durability::Memory);
     for upstream in &mut config.upstreams {
         upstream.settings.request_timeout = upstream.request_timeout.max(MIN_REQUEST_TIMEOUT);
     }
@@ -73,7 +73,7 @@ pub(super) fn offline(file: &Model) -> Model {
 
 impl World {
     /// `config` must be [`offline`]. There is no listener, prober or exporter.
-    pub(super) async fn start(config: &Model) -> Result<Self, OpenError> {
+    pub(super) async fn start(config: &Config) -> Result<Self, OpenError> {
         let (plan, clock) = (config.plan(), Clock::system());
         let id = plan.new_gateway_id();
         let (Opened { ledger, operator, watch, rules, .. }, disputes) =

@@ -198,7 +198,7 @@ fn files_do_not_import_each_other_in_a_cycle() {
 /// `protect` skips the checks of the layer's `Service`, which the gateway's tests must pass through.
 #[test]
 fn the_gateway_calls_the_layer_as_a_service() {
-    let shortcuts = [".protect(", "Idempotency::protect", ".layer(())"];
+    let shortcuts = [".protect(", "Protect::protect", ".layer(())"];
     let has_shortcut = |file: &File| shortcuts.iter().any(|it| file.code().contains(it));
     let offenders: Vec<_> = sources().into_iter().filter(has_shortcut).map(|it| it.path).collect();
     fail_with(&offenders, "wrap the proxy in the layer, and use `poll_ready` and `call`");

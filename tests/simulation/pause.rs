@@ -18,7 +18,7 @@ use oncegate_core::{
 use oncegate_ledger::section::Section;
 use oncegate_tower::{
     Builder, IdempotencyLayer, RequestBody,
-    common::{LedgerKindModel, LedgerModel, Surroundings},
+    common::{Ledger, LedgerKind, Surroundings},
 };
 use oncegate_zookeeper::memory::{Fault, Servers};
 use serde_json::{Value, json};
@@ -68,8 +68,8 @@ impl Site {
     }
 
     async fn build(&self, builder: Builder) -> IdempotencyLayer {
-        let backend = |settings: &LedgerModel, common| {
-            let LedgerKindModel::ZooKeeper(configured) = &settings.kind else {
+        let backend = |settings: &Ledger, common| {
+            let LedgerKind::ZooKeeper(configured) = &settings.kind else {
                 unreachable!("`builder` has chosen the kind")
             };
             configured.backend(common)

@@ -3,12 +3,12 @@
 use http::{Method, Request, header};
 use oncegate_core::domain::Code;
 
-use super::{Model, RouteModel, bypass::identity_changes};
+use super::{Config, Route, bypass::identity_changes};
 use crate::gateway::Router;
 
 /// The gateway's router, over the routes of a file.
 pub(crate) struct Finder<'a> {
-    routes: &'a [RouteModel],
+    routes: &'a [Route],
     router: Router,
 }
 
@@ -19,9 +19,9 @@ pub(crate) struct Refused {
     text: String,
 }
 
-// === impl Model ===
+// === impl Config ===
 
-impl Model {
+impl Config {
     pub(crate) fn finder(&self) -> Finder<'_> {
         let conditions = self.routes.iter().map(|route| (&route.matching, route.keyed_methods()));
         Finder { routes: &self.routes, router: Router::new(conditions) }

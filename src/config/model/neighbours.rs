@@ -3,15 +3,15 @@
 use oncegate_core::{domain::Code, settings::visible};
 use oncegate_tower::routing::pattern::PathPattern;
 
-use super::{Model, RouteModel};
+use super::{Config, Route};
 
 const INDEX: &str = "/index.php";
 
-// === impl Model ===
+// === impl Config ===
 
-impl Model {
+impl Config {
     /// The note of `init` about the first route that it has written for the user's own API.
-    pub(crate) fn note_refused(&self, is_new: impl Fn(&RouteModel) -> bool) -> String {
+    pub(crate) fn note_refused(&self, is_new: impl Fn(&Route) -> bool) -> String {
         let route = self.routes.iter().find(|it| is_new(it));
         let own = route.filter(|it| !self.upstream_of(it).rewrite.names_endpoint);
         let text = own.and_then(|it| self.refused_beside(it, it.matching.paths.first()?));
@@ -20,7 +20,7 @@ impl Model {
 
     /// Two sentences about the addresses that a `path` of the `route` takes from the API. `None` if
     /// the router refuses none of those that APIs commonly have.
-    fn refused_beside(&self, route: &RouteModel, path: &PathPattern) -> Option<String> {
+    fn refused_beside(&self, route: &Route, path: &PathPattern) -> Option<String> {
         let (finder, method) = (self.finder(), route.keyed_methods().first()?);
         let host = route.matching.host.as_deref().unwrap_or_default();
         let is_refused = |address: &String| {

@@ -7,10 +7,10 @@ use crate::gateway::Cors;
 
 /// A route of the file. The first one that matches a request takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RouteModel {
+pub(crate) struct Route {
     pub(crate) name: String,
     pub(crate) matching: Matcher,
-    /// The index of the route's upstream in `Model::upstreams`.
+    /// The index of the route's upstream in `Config::upstreams`.
     pub(crate) upstream: usize,
     pub(crate) errors: ErrorFormat,
     /// Set by `errors: html`.
@@ -24,9 +24,9 @@ pub(crate) struct RouteModel {
     pub(crate) allows_unprotected: bool,
 }
 
-// === impl RouteModel ===
+// === impl Route ===
 
-impl RouteModel {
+impl Route {
     pub(super) fn view(&self) -> RouteView<'_> {
         let (protection, watched) = (self.idempotency.as_ref(), self.watched.as_ref());
         RouteView { name: &self.name, matching: &self.matching, protection, watched }

@@ -7,7 +7,7 @@ use oncegate_testing::patterns::{PATHS, pattern, seeded};
 use oncegate_tower::routing::{Matcher, pattern::PathPattern};
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use super::Model;
+use super::Config;
 use crate::config::{self, Setup};
 
 const HOSTS: [&str; 3] = ["one", "two", "other"];
@@ -28,12 +28,12 @@ fn file(routes: &[(&str, Option<&str>)]) -> String {
     )
 }
 
-fn read(routes: &[(&str, Option<&str>)]) -> Model {
+fn read(routes: &[(&str, Option<&str>)]) -> Config {
     Setup::parse("x.yaml", file(routes).as_bytes(), &BTreeMap::new()).unwrap().config
 }
 
 /// Any routes, also those that the reader would refuse.
-fn model(name: &'static str) -> impl Strategy<Value = Model> {
+fn model(name: &'static str) -> impl Strategy<Value = Config> {
     let kinds = read(&[("path: /a", None), ("path: /b", Some("b")), ("path: /c", Some("c"))]);
     let paths = any::<bool>().prop_flat_map(|is_prefix| {
         vec(pattern(is_prefix, PathPattern::prefix, PathPattern::template), 1..3)
@@ -50,7 +50,7 @@ fn model(name: &'static str) -> impl Strategy<Value = Model> {
             route.matching = Matcher { host: host.map(Into::into), paths: paths.into(), methods };
             route
         });
-        Model { routes: routes.collect(), ..kinds.clone() }
+        Config { routes: routes.collect(), ..kinds.clone() }
     })
 }
 
@@ -60,7 +60,7 @@ fn operations() -> impl Iterator<Item = (Method, &'static str)> {
 
 /// The first route that matches, and its namespace.
 fn first<'a>(
-    model: &'a Model,
+    model: &'a Config,
     host: &str,
     (method, path): &(Method, &str),
 ) -> Option<(usize, Option<&'a str>)> {

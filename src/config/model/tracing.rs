@@ -8,7 +8,7 @@ use crate::gateway::proxy::{Endpoint, Tls};
 
 /// The section `tracing`. Environment variables supply what it leaves out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct TracingModel {
+pub(crate) struct Tracing {
     pub(crate) endpoint: Option<CollectorUrl>,
     pub(crate) tls: Option<Tls>,
     /// The values are marked as sensitive, so `Debug` doesn't show them.
@@ -24,9 +24,9 @@ pub(crate) struct CollectorUrl {
     pub(crate) path: Box<str>,
 }
 
-// === impl TracingModel ===
+// === impl Tracing ===
 
-impl TracingModel {
+impl Tracing {
     /// Whether a reload can change this section into `new`.
     pub(crate) fn differs_only_in_headers(&self, new: &Self) -> bool {
         self.endpoint == new.endpoint && self.tls == new.tls

@@ -15,7 +15,7 @@ use oncegate_core::{
 };
 use percent_encoding::percent_decode_str;
 
-use super::model::TracingModel;
+use super::model::Tracing;
 use crate::{
     gateway::proxy::Tls,
     telemetry::trace::{Export, Sampling, TRACES_PATH},
@@ -68,9 +68,9 @@ pub(super) fn header_value(text: &str) -> Option<HeaderValue> {
     Some(value)
 }
 
-// === impl TracingModel ===
+// === impl Tracing ===
 
-impl TracingModel {
+impl Tracing {
     /// Returns `None` if no spans are to be sent, and the warnings about the variables.
     pub(crate) fn with_variables(
         &self,
@@ -84,7 +84,7 @@ impl TracingModel {
 // === impl Variables ===
 
 impl Variables<'_> {
-    fn complete(&mut self, file: &TracingModel) -> Option<Otlp> {
+    fn complete(&mut self, file: &Tracing) -> Option<Otlp> {
         if self.is_disabled() {
             return None;
         }
@@ -129,7 +129,7 @@ impl Variables<'_> {
     }
 
     /// An invalid endpoint has no fallback, because the headers are meant for that collector only.
-    fn url(&mut self, file: &TracingModel) -> Option<Uri> {
+    fn url(&mut self, file: &Tracing) -> Option<Uri> {
         let below = |base: &str| format!("{}{TRACES_PATH}", base.trim_end_matches('/'));
         let (name, url) = match (&file.endpoint, self.otlp("ENDPOINT")) {
             (Some(url), _) => {

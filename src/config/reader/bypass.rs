@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use oncegate_core::settings::{MAX_DIAGNOSTICS, Value, one_of};
 
-use crate::config::model::{Model, identity_changes};
+use crate::config::model::{Config, identity_changes};
 
 /// Routes that a message names at most.
 const MAX_NAMED: usize = 3;
 
-pub(super) fn refuse(file: &Value<'_>, config: &Model) {
+pub(super) fn refuse(file: &Value<'_>, config: &Config) {
     let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
     for ((keyed, path), (first, method)) in config.shadows().into_iter().take(MAX_DIAGNOSTICS + 1) {
         if let Some(matching) = fields[keyed].get("match") {
@@ -37,7 +37,7 @@ pub(super) fn refuse(file: &Value<'_>, config: &Model) {
     }
 }
 
-fn refuse_detours(fields: &[Value<'_>], config: &Model) {
+fn refuse_detours(fields: &[Value<'_>], config: &Config) {
     for (route, keyed) in config.detours() {
         if !config.routes[route].allows_unprotected
             && let Some(matching) = fields[route].get("match")
@@ -55,7 +55,7 @@ fn refuse_detours(fields: &[Value<'_>], config: &Model) {
 
 /// Routes for different hosts don't compare the host, so with the same key one could get the answer
 /// of the other.
-fn refuse_shared_keys(fields: &[Value<'_>], config: &Model) {
+fn refuse_shared_keys(fields: &[Value<'_>], config: &Config) {
     let ignores_host = |route: usize| {
         let fingerprint = fields[route].get("idempotency").and_then(|it| it.get("fingerprint"));
         fingerprint.and_then(|it| it.get("host")?.text()) == Some("ignore")
@@ -88,7 +88,7 @@ fn refuse_shared_keys(fields: &[Value<'_>], config: &Model) {
 
 /// What is wrong with `route`, which takes requests of all the `keyed` ones, and what to write.
 fn explain(
-    config: &Model,
+    config: &Config,
     fields: &[Value<'_>],
     route: usize,
     keyed: &[usize],

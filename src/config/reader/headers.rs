@@ -4,7 +4,7 @@ use http::HeaderName;
 use oncegate_core::settings::Value;
 use oncegate_tower::idempotency::section::headers::{read_end_to_end, read_own};
 
-use crate::config::model::Model;
+use crate::config::model::Config;
 
 /// Reads the name of a header that proxies add to requests.
 pub(super) fn read_of_proxies(value: &Value<'_>) -> Option<HeaderName> {
@@ -33,7 +33,7 @@ pub(super) fn read_of_balancer(value: &Value<'_>) -> Option<HeaderName> {
 
 /// Refuses a `not_sent_header` that identifies keys or callers, because the gateway removes it from
 /// requests.
-pub(super) fn not_sent_and_identity(file: &Value<'_>, config: &Model) {
+pub(super) fn not_sent_and_identity(file: &Value<'_>, config: &Config) {
     for route in &config.routes {
         let upstream = config.upstream_of(route);
         let (Some(rules), Some(name)) = (&route.idempotency, &upstream.not_sent_header) else {

@@ -1,4 +1,4 @@
-//! Turns a checked tree into the [`Model`], and checks rules that involve several fields.
+//! Turns a checked tree into the [`Config`], and checks rules that involve several fields.
 
 mod bypass;
 mod cors;
@@ -18,12 +18,12 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use oncegate_core::settings::{Diagnostics, Value, tree::Node};
 use oncegate_tower::{
-    common::{LedgerModel, Lending, Limits, read_answer_secrets, read_pause, read_previous},
+    common::{Ledger, Lending, Limits, read_answer_secrets, read_pause, read_previous},
     idempotency::{Protection, RouteVerifier, section::route::refuse_certificates},
     message::headers::TrustedProxies,
 };
 
-use super::model::{Admin, Listen, Log, Model};
+use super::model::{Admin, Config, Listen, Log};
 use crate::server;
 
 /// Returns `None` if the file has errors. `has_client_ca` can be true although a trial has left `listen.tls` out.
@@ -32,7 +32,7 @@ pub(super) fn read(
     diagnostics: &Diagnostics<'_>,
     has_client_ca: bool,
     lending: Lending,
-) -> Option<Model> {
+) -> Option<Config> {
     let file = Value::root(tree, diagnostics);
     // Reads every part before the first `?`, to find all errors.
     let (listen, admin) = (file.get("listen"), file.get("admin"));
@@ -42,8 +42,8 @@ pub(super) fn read(
         one_address_each(&listen, admin, public, private);
     }
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
-    let ledger = LedgerModel::read(&file);
-    let ledger_id = file.get("ledger").and_then(|section| LedgerModel::read_id(&section));
+    let ledger = Ledger::read(&file);
+    let ledger_id = file.get("ledger").and_then(|section| Ledger::read_id(&section));
     let upstreams = file.get("upstreams").map(|upstreams| upstreams::read(&upstreams));
     let names = file.get("upstreams").map(|upstreams| upstreams.entries());
     let names: Option<Vec<&str>> =
@@ -54,7 +54,7 @@ pub(super) fn read(
     let routes = file.get("routes");
     let settings = upstreams.as_ref().and_then(Option::as_deref);
     let routes = routes.and_then(|routes| {
-        let lease = ledger.as_ref().map(LedgerModel::longest_lease).unwrap_or_default();
+        let lease = ledger.as_ref().map(Ledger::longest_lease).unwrap_or_default();
         let verifiers: Option<Vec<_>> =
             verifiers.as_ref().map(|all| all.iter().cloned().map(RouteVerifier::new).collect());
         routes::read(&routes, &names.unwrap_or_default(), settings, verifiers.as_deref(), lease)
@@ -66,7 +66,7 @@ pub(super) fn read(
     let answer_secrets = read_answer_secrets(&file);
     let log = file.get("log").and_then(|log| Log::read(&log));
     let tracing = file.get("tracing").map(|section| tracing::read(&section));
-    let mut config = Model {
+    let mut config = Config {
         listen: listeners.0?,
         admin: listeners.1?,
         admin_tls: match admin_tls {
@@ -113,7 +113,7 @@ pub(super) fn read(
 }
 
 /// Checks the routes against the rest of the file.
-fn check_routes(file: &Value<'_>, routes: &Value<'_>, config: &Model, has_client_ca: bool) {
+fn check_routes(file: &Value<'_>, routes: &Value<'_>, config: &Config, has_client_ca: bool) {
     let protected = config.routes.iter().zip(routes.items());
     let protected: Vec<_> = protected
         .filter_map(|(route, field)| route.idempotency.as_ref().zip(field.get("idempotency")))

@@ -15,7 +15,7 @@ use oncegate_tower::{
 };
 
 use super::{cors, paths, upstreams::read_host};
-use crate::config::model::{RouteModel, UpstreamModel};
+use crate::config::model::{Route, Upstream};
 
 /// The most routes that protect requests. The size of the file limits the others.
 const MAX_PROTECTED: usize = 5000;
@@ -25,10 +25,10 @@ const MAX_PROTECTED: usize = 5000;
 pub(super) fn read(
     routes: &Value<'_>,
     names: &[&str],
-    upstreams: Option<&[UpstreamModel]>,
+    upstreams: Option<&[Upstream]>,
     verifiers: Option<&[RouteVerifier]>,
     longest_lease: Duration,
-) -> Option<Vec<RouteModel>> {
+) -> Option<Vec<Route>> {
     let items = routes.items();
     let is_protected = |route: &&Value<'_>| route.get("idempotency").is_some() && !watches(route);
     let protected = items.iter().filter(is_protected).count();
@@ -67,10 +67,10 @@ fn unique_names(routes: &[Value<'_>]) {
 fn read_route(
     route: &Value<'_>,
     names: &[&str],
-    upstreams: Option<&[UpstreamModel]>,
+    upstreams: Option<&[Upstream]>,
     verifiers: Option<&[RouteVerifier]>,
     longest_lease: Duration,
-) -> Option<RouteModel> {
+) -> Option<Route> {
     let name = route.get("name").and_then(|name| name.name());
     let matching = route.get("match").and_then(|matching| read_match(&matching));
     let upstream = route.get("upstream").and_then(|name| read_upstream(&name, names));
@@ -83,12 +83,12 @@ fn read_route(
         name: name.as_deref().unwrap_or_default(),
         matching: matching.as_ref(),
         errors: errors.unwrap_or_default(),
-        upstream: upstream.and_then(|upstream| upstreams?.get(upstream)).map(UpstreamModel::facts),
+        upstream: upstream.and_then(|upstream| upstreams?.get(upstream)).map(Upstream::facts),
     };
     let idempotency = route.optional("idempotency", |rules| protection::read(rules, &parts));
     let (idempotency, watched) =
         if watches(route) { (None, idempotency?) } else { (idempotency?, None) };
-    Some(RouteModel {
+    Some(Route {
         name: name?,
         matching: matching?,
         upstream: upstream?,

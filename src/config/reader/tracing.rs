@@ -5,13 +5,13 @@ use oncegate_core::settings::Value;
 
 use super::upstreams::{Scheme, read_client_tls, read_endpoint};
 use crate::config::{
-    model::{CollectorUrl, TracingModel},
+    model::{CollectorUrl, Tracing},
     otel::{self, MAX_HEADER},
 };
 
 const FORM: &str = "write one like `http://collector:4318` or `https://otlp.example.com/otlp`";
 
-pub(super) fn read(tracing: &Value<'_>) -> Option<TracingModel> {
+pub(super) fn read(tracing: &Value<'_>) -> Option<Tracing> {
     let headers = tracing.get("headers").map_or(Some(HeaderMap::new()), |it| read_headers(&it));
     let endpoint = match tracing.get("otlp_endpoint") {
         Some(url) => {
@@ -29,7 +29,7 @@ pub(super) fn read(tracing: &Value<'_>) -> Option<TracingModel> {
         Some(_) => Some(read_client_tls(tracing)?),
         None => None,
     };
-    Some(TracingModel { endpoint, tls, headers: headers? })
+    Some(Tracing { endpoint, tls, headers: headers? })
 }
 
 /// Messages never contain a value.

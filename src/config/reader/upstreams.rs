@@ -11,7 +11,7 @@ use oncegate_core::{
 
 use super::{headers::read_of_balancer, tls};
 use crate::{
-    config::model::{Model, UpstreamModel},
+    config::model::{Config, Upstream},
     gateway::proxy::{Checked, Endpoint, Forwarding, HealthCheck, Rewrite, Settings, Tls},
 };
 
@@ -24,7 +24,7 @@ const MAX_BASE_PATH: usize = 1024;
 /// A server with its base path, which can be empty.
 type Url = (Scheme, Endpoint, Box<str>);
 
-pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<UpstreamModel>> {
+pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<Upstream>> {
     let read: Vec<_> = upstreams
         .entries()
         .into_iter()
@@ -38,7 +38,7 @@ pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<UpstreamModel>> {
 }
 
 /// Refuses endpoints that would send each request back to the gateway.
-pub(super) fn refuse_loops(upstreams: &Value<'_>, config: &Model) {
+pub(super) fn refuse_loops(upstreams: &Value<'_>, config: &Config) {
     let all = upstreams.entries().into_iter().zip(&config.upstreams);
     for (index, ((_, section), upstream)) in all.enumerate() {
         if upstream.endpoints.iter().any(|endpoint| endpoint.is_at(config.listen.address))
@@ -68,7 +68,7 @@ pub(super) fn read_name<'a>(upstreams: &Value<'_>, name: &'a str) -> Option<&'a 
     None
 }
 
-fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<UpstreamModel> {
+fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<Upstream> {
     let read = upstream.get("endpoints")?.each(|it| read_endpoint(it, FORM));
     let tls = read_tls(upstream, &upstream.get("endpoints")?, read.as_deref().unwrap_or_default());
     let health = upstream.optional("health", read_health);
@@ -87,7 +87,7 @@ fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<UpstreamModel> {
     } else {
         settings.request_timeout
     };
-    Some(UpstreamModel { settings, rewrite: rewrite?, unprotected_timeout })
+    Some(Upstream { settings, rewrite: rewrite?, unprotected_timeout })
 }
 
 fn read_rewrite(upstream: &Value<'_>, endpoints: &[Url]) -> Option<Rewrite> {

@@ -17,7 +17,7 @@ pub(super) fn rules(routes: &[&str]) -> SharedRules {
     SharedRules::of(model(routes).agreement())
 }
 
-pub(super) fn model(routes: &[&str]) -> config::Model {
+pub(super) fn model(routes: &[&str]) -> config::Config {
     let routes: Vec<_> = routes.iter().map(|it| format!("{{ upstream: api, {it} }}")).collect();
     let text = format!(
         "listen: {{ address: '127.0.0.1:0' }}\nadmin: {{ address: '127.0.0.1:0' }}\n\

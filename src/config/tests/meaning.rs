@@ -11,7 +11,7 @@ use oncegate_embedded::Durability;
 use oncegate_ledger::Takeover;
 use oncegate_tower::{
     arbiter::Disposition,
-    common::{LedgerKindModel, Lending},
+    common::{LedgerKind, Lending},
     message::{ErrorFormat, headers::TrustedProxies},
 };
 
@@ -37,7 +37,7 @@ fn settings_that_are_left_out_have_the_documented_defaults() {
     assert_eq!(config.listen.trusted_proxies, TrustedProxies::default());
     assert_eq!(config.ledger.timeout, 5 * SECOND);
     let path = "ledger.redb".into();
-    assert_eq!(config.ledger.kind, LedgerKindModel::Embedded(Durability::Fsync { path }));
+    assert_eq!(config.ledger.kind, LedgerKind::Embedded(Durability::Fsync { path }));
     assert_eq!(config.limits.max_in_flight, 10_000);
     assert_eq!(config.limits.max_in_flight_per_scope, 1_000);
     assert_eq!(config.limits.max_waiters_per_key, 100);
@@ -132,7 +132,7 @@ fn each_word_of_each_choice_means_what_it_says() {
 #[test]
 fn each_word_outside_of_routes_means_what_it_says() {
     let memory = read(&MINIMAL.replace("path: ledger.redb", "durability: memory"));
-    assert_eq!(memory.ledger.kind, LedgerKindModel::Embedded(Durability::Memory));
+    assert_eq!(memory.ledger.kind, LedgerKind::Embedded(Durability::Memory));
     let robin = MINIMAL.replace("{ endpoints", "{ balance: round_robin, endpoints");
     assert_eq!(read(&robin).upstreams[0].balance, Balance::RoundRobin);
     let log = |words: &str| read(&format!("{MINIMAL}log: {{ {words} }}\n")).config.log;

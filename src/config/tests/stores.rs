@@ -8,7 +8,7 @@ use oncegate_shared::{
     AfterRestart, Database, Options,
     drivers::{etcd, redis},
 };
-use oncegate_tower::common::LedgerKindModel;
+use oncegate_tower::common::LedgerKind;
 use serde_json::json;
 
 use crate::config::{self, Setup};
@@ -41,7 +41,7 @@ fn section(kind: &str, fields: &str) -> Setup {
 }
 
 fn store(kind: &str, fields: &str) -> (Database, Options) {
-    let LedgerKindModel::Shared(shared) = section(kind, fields).config.ledger.kind else {
+    let LedgerKind::Shared(shared) = section(kind, fields).config.ledger.kind else {
         panic!("{kind} is not a shared ledger");
     };
     (shared.database, shared.options)
@@ -263,7 +263,7 @@ fn only_ledgers_whose_failovers_lose_writes_have_write_back() {
         let text = file(&format!("kind: redis, write_back: {size}, redis: {{ hosts: a:1 }}"));
         let setup = Setup::parse("x.yaml", text.as_bytes(), &environment()).unwrap();
         assert!(
-            matches!(&setup.ledger.kind, LedgerKindModel::Shared(it) if it.options.write_back == bytes)
+            matches!(&setup.ledger.kind, LedgerKind::Shared(it) if it.options.write_back == bytes)
         );
     }
     assert!(

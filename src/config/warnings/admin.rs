@@ -2,9 +2,9 @@
 
 use oncegate_core::settings::{Name, Warnings};
 
-use crate::config::model::Model;
+use crate::config::model::Config;
 
-pub(super) fn admin(warnings: &mut Warnings<'_>, config: &Model) {
+pub(super) fn admin(warnings: &mut Warnings<'_>, config: &Config) {
     if !["token", "operators", "sso"].iter().any(|login| warnings.has(&["admin", login])) {
         let text = "anyone who reaches this address can release a key, so that it is paid again; \
                     write `token: \"${file:admin-token}\"` here, and put the output of `openssl rand -hex 32` \

@@ -5,9 +5,9 @@ use oncegate_core::{
     tls::Files,
 };
 
-use crate::config::model::Model;
+use crate::config::model::Config;
 
-pub(super) fn certificates(warnings: &mut Warnings<'_>, config: &Model) {
+pub(super) fn certificates(warnings: &mut Warnings<'_>, config: &Config) {
     let listen = config.listen.tls.as_ref().map(|tls| &tls.files);
     let admin = config.admin_tls.as_ref().map(|tls| &tls.files);
     let upstreams = config.upstreams.iter().filter_map(|upstream| upstream.tls.as_ref());

@@ -2,10 +2,10 @@
 
 use oncegate_core::settings::{Warnings, visible};
 
-use crate::config::model::Model;
+use crate::config::model::Config;
 
 /// These are only suggestions, because the file doesn't show whether a script sends the form.
-pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
+pub(super) fn suggestions(config: &Config, file: &Warnings<'_>) -> Vec<String> {
     let lacking = config.routes.iter().enumerate().filter(|(index, route)| {
         let rules = route.idempotency.as_ref().or(route.watched.as_ref());
         let setting = ["routes", &index.to_string(), "idempotency", "keyless", "other_headers"];

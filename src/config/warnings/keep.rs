@@ -2,13 +2,13 @@
 
 use oncegate_core::settings::{Warnings, source::Source, tree::Node, visible};
 
-use crate::config::model::Model;
+use crate::config::model::Config;
 
 /// The most upstreams that the suggestion names.
 const MAX_NAMED: usize = 5;
 
 /// `None` if the file trusts no proxy, or each upstream has chosen.
-pub(super) fn suggestion(config: &Model, tree: &Node, source: &Source) -> Option<String> {
+pub(super) fn suggestion(config: &Config, tree: &Node, source: &Source) -> Option<String> {
     // A TCP load balancer adds no header, so the gateway is the only hop that the API can count.
     if config.listen.trusted_proxies.networks.is_empty() || config.listen.proxy_protocol {
         return None;

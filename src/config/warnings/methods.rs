@@ -3,7 +3,7 @@
 use http::Method;
 use oncegate_core::settings::{Name, Warnings};
 
-use crate::config::model::RouteModel;
+use crate::config::model::Route;
 
 pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Method]) {
     for (index, method) in methods.iter().map(Method::as_str).enumerate() {
@@ -20,7 +20,7 @@ pub(super) fn methods(warnings: &mut Warnings<'_>, route: &str, methods: &[Metho
 }
 
 /// A form names another method only in its body, which routing doesn't read.
-pub(super) fn form_without_post(warnings: &mut Warnings<'_>, index: &str, route: &RouteModel) {
+pub(super) fn form_without_post(warnings: &mut Warnings<'_>, index: &str, route: &Route) {
     let overrides = [Method::PUT, Method::PATCH, Method::DELETE];
     let is_overridden = overrides.iter().any(|method| route.is_keyed(method));
     if route.has_error_pages && is_overridden && !route.is_keyed(&Method::POST) {

@@ -15,9 +15,9 @@ use std::{collections::HashSet, time::Duration};
 use oncegate_core::settings::{
     Danger, Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
 };
-use oncegate_tower::{common::LedgerKindModel, message::headers::TrustedProxies};
+use oncegate_tower::{common::LedgerKind, message::headers::TrustedProxies};
 
-use super::{fields, model::Model, otel::GRPC_PORT};
+use super::{fields, model::Config, otel::GRPC_PORT};
 use crate::gateway::proxy::KeyedConnections;
 
 /// Callers usually give up earlier.
@@ -31,7 +31,7 @@ const NO_HEAP: &str = "the keys can fill ZooKeeper's heap, which also stops its 
 
 /// The warnings and dangers of `config`, in the order of the file. `ssl_mode` is the variable `PGSSLMODE`.
 pub(super) fn of(
-    config: &Model,
+    config: &Config,
     tree: &Node,
     source: &Source,
     ssl_mode: Option<&str>,
@@ -53,13 +53,13 @@ pub(super) fn of(
 }
 
 /// What `check` prints as notes.
-pub(super) fn suggestions(config: &Model, tree: &Node, source: &Source) -> Vec<String> {
+pub(super) fn suggestions(config: &Config, tree: &Node, source: &Source) -> Vec<String> {
     let file = Warnings::new(tree, source);
     let mut all = forms::suggestions(config, &file);
     all.extend(providers::suggestions(config, &file));
     all.extend(resends::suggestions(config));
     all.extend(keep::suggestion(config, tree, source));
-    if matches!(&config.ledger.kind, LedgerKindModel::ZooKeeper(it) if it.heap.is_none()) {
+    if matches!(&config.ledger.kind, LedgerKind::ZooKeeper(it) if it.heap.is_none()) {
         all.push(NO_HEAP.to_owned());
     }
     all
@@ -86,7 +86,7 @@ fn proxies(warnings: &mut Warnings<'_>, proxies: &TrustedProxies) {
     }
 }
 
-fn tracing(warnings: &mut Warnings<'_>, config: &Model) {
+fn tracing(warnings: &mut Warnings<'_>, config: &Config) {
     let Some(tracing) = &config.tracing else { return };
     let Some(url) = &tracing.endpoint else { return };
     if !url.is_secure && !tracing.headers.is_empty() && !is_local(&url.server.host) {
@@ -106,7 +106,7 @@ fn tracing(warnings: &mut Warnings<'_>, config: &Model) {
     }
 }
 
-fn upstreams(warnings: &mut Warnings<'_>, config: &Model) {
+fn upstreams(warnings: &mut Warnings<'_>, config: &Config) {
     let used: HashSet<_> = config.routes.iter().map(|route| route.upstream).collect();
     for (index, upstream) in config.upstreams.iter().enumerate() {
         if !used.contains(&index) {

@@ -11,7 +11,7 @@ use oncegate_tower::{
     idempotency::{Meaning, Protection},
 };
 
-use crate::config::model::{Model, RouteModel};
+use crate::config::model::{Config, Route};
 
 const CAPTURE: &str = "/v2/checkout/orders/1/capture";
 
@@ -33,7 +33,7 @@ enum Mistake {
 }
 
 /// Names each mistake once, because a recipe's routes share their settings.
-pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Model) {
+pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Config) {
     let mut named = HashSet::new();
     let payments: HashSet<_> = (config.routes.iter())
         .filter(|route| takes(route, "/v1/payment_intents"))
@@ -90,7 +90,7 @@ pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Model) {
 
 /// Names where a route lacks a setting of its provider's recipe. These are only suggestions, so `allow`
 /// needs no entry for them.
-pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
+pub(super) fn suggestions(config: &Config, file: &Warnings<'_>) -> Vec<String> {
     const REUSED: &[u8] = br#"{"error":{"type":"idempotency_error"}}"#;
     const REDIRECT: &[u8] = br#"{"details":[{"issue":"REDIRECT_PAYER_FOR_ALTERNATE_FUNDING"}]}"#;
     let (headers, mut found) = (HeaderMap::new(), Vec::new());
@@ -142,7 +142,7 @@ pub(super) fn suggestions(config: &Model, file: &Warnings<'_>) -> Vec<String> {
     found
 }
 
-fn takes(route: &RouteModel, path: &str) -> bool {
+fn takes(route: &Route, path: &str) -> bool {
     route.matching.matches_on_any_host(&Method::POST, path)
 }
 
@@ -160,7 +160,7 @@ fn is_only_invoice(key: &str) -> bool {
 // === impl Provider ===
 
 impl Provider {
-    fn of(config: &Model, route: &RouteModel) -> Option<Self> {
+    fn of(config: &Config, route: &Route) -> Option<Self> {
         config.upstream_of(route).endpoints.iter().find_map(|endpoint| match &*endpoint.host {
             "api.stripe.com" => Some(Self::Stripe),
             "connect.squareup.com" | "connect.squareupsandbox.com" => Some(Self::Square),

@@ -4,7 +4,7 @@ use oncegate_core::{domain::BodyMode, settings::visible};
 use oncegate_ledger::Takeover;
 use oncegate_tower::{idempotency::Protection, message::ErrorFormat};
 
-use crate::config::model::{Model, RouteModel, UpstreamModel};
+use crate::config::model::{Config, Route, Upstream};
 
 /// Where a request to Square has its key.
 const SQUARE_KEY: &str = "/idempotency_key";
@@ -14,8 +14,8 @@ const FOR_MULTIPART: &str = "Remove `unknown_outcome.retry` from the route, unle
                              retry with a new multipart boundary.";
 
 /// They are no warnings, because an API may compare requests as the route does.
-pub(super) fn suggestions(config: &Model) -> Vec<String> {
-    let suggest = |route: &RouteModel| {
+pub(super) fn suggestions(config: &Config) -> Vec<String> {
+    let suggest = |route: &Route| {
         let remedy = remedy(route, config.upstream_of(route))?;
         Some(format!(
             "route `{}` can store an error for a paid key: `unknown_outcome.retry` sends a retry that \
@@ -27,7 +27,7 @@ pub(super) fn suggestions(config: &Model) -> Vec<String> {
 }
 
 /// Says which settings to remove. `None` if none of them lets a resent request differ.
-fn remedy(route: &RouteModel, upstream: &UpstreamModel) -> Option<String> {
+fn remedy(route: &Route, upstream: &Upstream) -> Option<String> {
     let rules = route.idempotency.as_ref()?;
     // The API knows a receipt whatever the bytes are, and a webhook's handler is meant to run again.
     let has_retry = matches!(rules.policy.takeover, Takeover::UpTo(_))
@@ -57,7 +57,7 @@ fn remedy(route: &RouteModel, upstream: &UpstreamModel) -> Option<String> {
 
 /// Whether the route compares bodies like the recipe for Square or Stripe. Its host shows nothing, because a
 /// recipe can also lead to a proxy or a mock.
-fn has_mode_of_recipe(rules: &Protection, upstream: &UpstreamModel) -> bool {
+fn has_mode_of_recipe(rules: &Protection, upstream: &Upstream) -> bool {
     match rules.recipe.mode() {
         BodyMode::Json { .. } => {
             // Many APIs have their key there. Only a provider gets its own name as the host.

@@ -11,7 +11,7 @@ use oncegate_tower::{
 
 use super::methods::{form_without_post, methods};
 use crate::config::{
-    model::{Model, RouteModel},
+    model::{Config, Route},
     path_id, path_pattern,
 };
 
@@ -26,7 +26,7 @@ struct Others<'a> {
 /// The first route of a namespace, and the first that differs from it, each with its index.
 type Sharers<'a> = Vec<(String, &'a Protection)>;
 
-pub(super) fn routes(warnings: &mut Warnings<'_>, config: &Model) {
+pub(super) fn routes(warnings: &mut Warnings<'_>, config: &Config) {
     let (matches, mut bypasses) = (config.match_index(), config.bypassed(|_| 1));
     for (route, keyed) in config.detours() {
         bypasses[route].push(keyed);
@@ -39,10 +39,10 @@ pub(super) fn routes(warnings: &mut Warnings<'_>, config: &Model) {
 
 fn about_route<'a>(
     warnings: &mut Warnings<'_>,
-    config: &Model,
+    config: &Config,
     others: &mut Others<'a>,
     number: usize,
-    route: &'a RouteModel,
+    route: &'a Route,
 ) {
     let index = &*number.to_string();
     methods(warnings, index, route.matching.methods.as_deref().unwrap_or_default());

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use http::Uri;
 use oncegate_core::settings::{Name, Warnings};
 
-use crate::{config::model::Model, verifier::check_jwks_file};
+use crate::{config::model::Config, verifier::check_jwks_file};
 
-pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Model) {
+pub(super) fn verifiers(warnings: &mut Warnings<'_>, config: &Config) {
     let mut used: Vec<_> = config.operators.sso.iter().map(|sso| sso.verifier.name()).collect();
     let rules = config.routes.iter().flat_map(|it| it.idempotency.iter().chain(&it.watched));
     used.extend(rules.filter_map(|rules| Some(rules.verifier.as_ref()?.name())));

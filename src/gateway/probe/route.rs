@@ -6,8 +6,8 @@ use http::{HeaderMap, HeaderValue};
 use oncegate_core::{
     BoxError,
     domain::{
-        Caller, CallerRule, CertificateNames, ClaimValues, IdempotencyKey, Identity, KeyId,
-        KeyRules, ProbeResult, References, Scope, Secret, Timestamp,
+        AcceptedKeys, Caller, CallerRule, CertificateNames, ClaimValues, IdempotencyKey, Identity,
+        KeyId, ProbeResult, References, Scope, Secret, Timestamp,
     },
     header_value,
     telemetry::Chain,
@@ -212,7 +212,7 @@ impl ProbedRoute {
 
     fn key(value: &HeaderValue) -> Option<IdempotencyKey> {
         // The rules for new keys may be stricter by now.
-        IdempotencyKey::from_written(value.as_bytes(), KeyRules::ANY).ok()
+        IdempotencyKey::from_written(value.as_bytes(), AcceptedKeys::ANY).ok()
     }
 
     /// Asks the upstream about a key, or about its `reference`, and judges the answer.

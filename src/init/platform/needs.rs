@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use oncegate_core::settings::tree::{self, Kind, Node};
-use oncegate_tower::common::LedgerKindModel;
+use oncegate_tower::common::LedgerKind;
 
 use crate::{config::Setup, init::recipe::FirstStore};
 
@@ -36,7 +36,7 @@ impl Needs {
             hosts: backend.servers().iter().flat_map(|server| hosts(server)).collect(),
             is_shared: backend.is_shared(),
             waits_for_ledger: backend.is_shared()
-                && !matches!(setup.ledger.kind, LedgerKindModel::ZooKeeper(_)),
+                && !matches!(setup.ledger.kind, LedgerKind::ZooKeeper(_)),
             port: setup.listen.address.port(),
             stop_timeout: setup.plan().drain + setup.ledger.timeout + STOP_MARGIN,
             ..Self::default()

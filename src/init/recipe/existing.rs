@@ -24,7 +24,7 @@ use super::{
     verifier::FirstVerifier,
 };
 use crate::{
-    config::{MAX_FILE, RouteModel, Setup, UpstreamModel, render_errors},
+    config::{MAX_FILE, Route, Setup, Upstream, render_errors},
     gateway::proxy::Forwarding,
     init::consent::Findings,
     verifier,
@@ -142,7 +142,7 @@ impl<'a> Existing<'a> {
         // The load balancer and the stop timeout around the file were set for its own timeouts.
         recipe.text = outage::without_timeouts(&recipe.text);
         // The new upstream can be the same API, which may count the gateway as a hop.
-        let appends = |it: &UpstreamModel| it.rewrite.forwarding == Forwarding::Append;
+        let appends = |it: &Upstream| it.rewrite.forwarding == Forwarding::Append;
         if self.has_proxies() && self.setup.upstreams.iter().any(appends) {
             recipe.replace_any(KEEP, "");
         }
@@ -158,7 +158,7 @@ impl<'a> Existing<'a> {
             new.config.routes.pop();
         }
         let index = place_of(&self.setup, &new.routes, upstream, &mut addition.notes)?;
-        let has_json = |it: &RouteModel| it.idempotency.is_none() && !it.has_error_pages;
+        let has_json = |it: &Route| it.idempotency.is_none() && !it.has_error_pages;
         if new.routes[0].has_error_pages && self.setup.routes.iter().any(has_json) {
             addition.notes += "note: add `errors: html` to the other routes of your shop, or buyers \
                                get JSON while it is down\n";
@@ -208,15 +208,15 @@ impl<'a> Existing<'a> {
             addition.notes.extend(["warning: ", warning.field(), ": ", warning.text(), "\n"]);
             addition.findings.warnings.extend(warning.name().map(str::to_owned));
         }
-        let is_new = |new: &RouteModel| self.setup.routes.iter().all(|old| old.name != new.name);
+        let is_new = |new: &Route| self.setup.routes.iter().all(|old| old.name != new.name);
         addition.refused = edited.note_refused(is_new);
         addition.edits = edits.iter().map(ToString::to_string).collect();
         Ok(addition)
     }
 
     /// Whether the file already forwards the requests of a provider's last route to the `upstream`.
-    fn has_rest(&self, new: &RouteModel, upstream: Option<&str>) -> bool {
-        let is_same = |old: &RouteModel| {
+    fn has_rest(&self, new: &Route, upstream: Option<&str>) -> bool {
+        let is_same = |old: &Route| {
             old.matching == new.matching && Some(&*self.setup.upstream_of(old).name) == upstream
         };
         new.name == "rest" && new.idempotency.is_none() && self.setup.routes.iter().any(is_same)
@@ -349,7 +349,7 @@ impl<'a> Existing<'a> {
     }
 }
 
-fn can_stand_for(old: &UpstreamModel, new: &UpstreamModel) -> bool {
+fn can_stand_for(old: &Upstream, new: &Upstream) -> bool {
     old.endpoints == new.endpoints
         && old.rewrite.base_path == new.rewrite.base_path
         && (old.rewrite.names_endpoint || !new.rewrite.names_endpoint)

@@ -2,12 +2,12 @@
 
 use oncegate_tower::{idempotency::Protection, routing::Matcher};
 
-use crate::config::{RouteModel, Setup};
+use crate::config::{Route, Setup};
 
 /// The namespace that a `new` route to the `upstream` must share with a route of the `file`.
 pub(super) fn shared_namespace<'a>(
     file: &'a Setup,
-    new: &RouteModel,
+    new: &Route,
     upstream: Option<&str>,
 ) -> Option<&'a str> {
     let rules = order_rules(new)?;
@@ -26,7 +26,7 @@ pub(super) fn shared_namespace<'a>(
 }
 
 /// The settings of a route whose key is the order, also in shadow mode.
-pub(super) fn order_rules(route: &RouteModel) -> Option<&Protection> {
+pub(super) fn order_rules(route: &Route) -> Option<&Protection> {
     let rules: &Protection = route.idempotency.as_ref().or(route.watched.as_ref())?;
     rules.has_order_keys().then_some(rules)
 }

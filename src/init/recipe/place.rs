@@ -2,20 +2,20 @@
 
 use oncegate_tower::routing::Matcher;
 
-use crate::config::{RouteModel, Setup};
+use crate::config::{Route, Setup};
 
 pub(super) const ELSEWHERE: &str = "or write a file for another gateway with --config";
 
 /// The index of the route before which the `new` ones belong.
 pub(super) fn place_of(
     setup: &Setup,
-    new: &[RouteModel],
+    new: &[Route],
     upstream: Option<&str>,
     notes: &mut String,
 ) -> Result<usize, String> {
     let overlaps = |old: &Matcher| new.iter().any(|new| new.matching.overlaps(old));
     let has_host = new.iter().any(|new| new.matching.host.is_some());
-    let is_of_other_api = |old: &RouteModel| {
+    let is_of_other_api = |old: &Route| {
         let is_same = Some(&*setup.upstream_of(old).name) == upstream;
         old.matching.host.is_some() && !has_host && !is_same
     };

@@ -10,7 +10,7 @@ use std::{
 
 use http::{Method, StatusCode};
 use oncegate_core::{
-    domain::{FencingToken, IdempotencyKey, KeyFormat, KeyId, KeyRules, Timestamp},
+    domain::{AcceptedKeys, FencingToken, IdempotencyKey, KeyFormat, KeyId, Timestamp},
     telemetry::*,
 };
 use tracing::level_filters::LevelFilter;
@@ -173,7 +173,7 @@ fn a_lock_event_has_the_fields_of_the_runbook() {
 fn a_key_is_logged_only_if_keys_are_logged_in_plain_text() {
     let headers = [("idempotency-key".parse().unwrap(), "order-4711".parse().unwrap())];
     let headers = headers.into_iter().collect();
-    let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
+    let rules = AcceptedKeys { max_length: 255, format: KeyFormat::Any };
     let name = "idempotency-key".parse().unwrap();
     let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
     let id = KeyId::from_bytes([0xab; 32]);

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{domain::KeyId, simulation::Random};
 use oncegate_ledger::{BoxFuture, backend::Backend, codec::Stored, section::Common};
-use oncegate_tower::{Builder, common::LedgerModel};
+use oncegate_tower::{Builder, common::Ledger};
 use tokio::time::Instant;
 
 use super::{aim::Cues, world::World};
@@ -39,7 +39,7 @@ pub(crate) trait Store: Send + Sync {
     fn configure(&self, builder: Builder) -> Builder;
 
     /// The ledger of a process, with the settings that the layer has read. It runs within that process.
-    fn backend(&self, process: usize, settings: &LedgerModel, common: Common) -> Box<dyn Backend>;
+    fn backend(&self, process: usize, settings: &Ledger, common: Common) -> Box<dyn Backend>;
 
     /// Draws one fault, causes it, and heals it. Several run at the same time.
     fn fault(self: Arc<Self>, random: Random) -> BoxFuture<'static, ()>;

@@ -13,7 +13,7 @@ use oncegate_ledger::{BoxFuture, backend::Backend, section::Common};
 use oncegate_shared::testing::{self, Pair, Setup};
 use oncegate_tower::{
     Builder,
-    common::{LedgerKindModel, LedgerModel},
+    common::{Ledger, LedgerKind},
 };
 use tokio::{sync::Mutex, time::Instant};
 
@@ -143,9 +143,9 @@ impl Store for Servers {
             .set("ledger.write_back", if writes_back { "64MiB" } else { "off" })
     }
 
-    fn backend(&self, process: usize, settings: &LedgerModel, common: Common) -> Box<dyn Backend> {
+    fn backend(&self, process: usize, settings: &Ledger, common: Common) -> Box<dyn Backend> {
         #[allow(irrefutable_let_patterns, reason = "features add kinds")]
-        let LedgerKindModel::Shared(configured) = &settings.kind else {
+        let LedgerKind::Shared(configured) = &settings.kind else {
             unreachable!("`configure` has chosen the kind")
         };
         let mut options = configured.options;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
 
 use http::{HeaderMap, HeaderName};
-use oncegate_core::domain::{CallerRule, IdempotencyKey, KeyFormat, KeyId, KeyRules};
+use oncegate_core::domain::{AcceptedKeys, CallerRule, IdempotencyKey, KeyFormat, KeyId};
 use oncegate_testing::{Gateway, Home, with_statements};
 
 use super::{Ensemble, KazooClient, Link, Node, WallClock};
@@ -181,7 +181,7 @@ impl Deployment {
         ]);
         let rule = CallerRule::of_headers([scope]);
         let scope = rule.scope_of(&headers).unwrap();
-        let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
+        let rules = AcceptedKeys { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
         let id = KeyId::new(None, "charges", &scope, &key).to_string();
         format!("{}/{}/{id}", self.root, &id[..2])

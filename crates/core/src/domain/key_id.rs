@@ -131,7 +131,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::domain::{CallerRule, KeyFormat, KeyRules};
+    use crate::domain::{AcceptedKeys, CallerRule, KeyFormat};
 
     const NAME: HeaderName = HeaderName::from_static("n");
 
@@ -141,7 +141,7 @@ mod tests {
         let one =
             |value: &str| HeaderMap::from_iter([(NAME, value.parse::<HeaderValue>().unwrap())]);
         let scope = rule.scope_of(&one(scope)).unwrap();
-        let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
+        let rules = AcceptedKeys { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&one(key), &NAME, rules).unwrap().unwrap();
         KeyId::new(secret.as_ref(), namespace, &scope, &key)
     }

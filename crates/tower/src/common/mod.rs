@@ -19,7 +19,7 @@ use oncegate_core::settings::{
 pub(crate) use self::lending::usable;
 pub use self::{
     answer_secrets::read_answer_secrets,
-    ledger::{LedgerKindModel, LedgerModel},
+    ledger::{Ledger, LedgerKind},
     lending::{Host, Lending},
     limits::Limits,
     pause::read_pause,

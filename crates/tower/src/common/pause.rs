@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncegate_core::settings::Value;
 
-use super::LedgerModel;
+use super::Ledger;
 use crate::idempotency::{
     Protection,
     section::{conflicts::table, protection::facts},
@@ -15,7 +15,7 @@ use crate::idempotency::{
 pub fn read_pause(
     rules: &mut Protection,
     section: &Value<'_>,
-    ledger: &LedgerModel,
+    ledger: &Ledger,
     longest_call: Duration,
 ) {
     let written = section.get("on_session_loss");
@@ -35,7 +35,7 @@ pub fn read_pause(
 }
 
 /// Why no route can pause with this ledger, and what to write instead.
-fn obstacle(ledger: &LedgerModel) -> Option<(&'static str, &'static str)> {
+fn obstacle(ledger: &Ledger) -> Option<(&'static str, &'static str)> {
     if ledger.section().session_timeout().is_none() {
         let wrong = "`pause` needs a ledger with sessions, and an embedded one has none";
         Some((wrong, "write `abort`, or leave it out"))

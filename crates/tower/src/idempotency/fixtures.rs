@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::HeaderName;
 use oncegate_core::{
-    domain::{BodyMode, CallerRule, Clock, KeyFormat, KeyRules, Recipe, Retention},
+    domain::{AcceptedKeys, BodyMode, CallerRule, Clock, KeyFormat, Recipe, Retention},
     telemetry::{KeyNaming, trace::Tracer},
 };
 use oncegate_ledger::{Ledger, Takeover};
@@ -65,7 +65,7 @@ impl Protection {
             keyless: None,
             ends_keyless: false,
             required: true,
-            key: KeyRules { max_length: 255, format: KeyFormat::Any },
+            key: AcceptedKeys { max_length: 255, format: KeyFormat::Any },
             recipe: Arc::new(Recipe::new(BodyMode::Raw, Vec::new(), true)),
             implies_authorization: false,
             policy: Arc::new(Policy {

@@ -8,16 +8,16 @@ use http_body::Body;
 use oncegate_core::{BoxError, domain::Scope, telemetry::KeyedAccess};
 
 use super::{
-    Idempotency, Mode, Protection,
+    Mode, Protect, Protection,
     execute::{Captured, capture},
     identify::ReadAhead,
     keyed_route::KeyedRoute,
 };
 use crate::message::{ResponseBody, counted};
 
-// === impl Idempotency ===
+// === impl Protect ===
 
-impl<S> Idempotency<S> {
+impl<S> Protect<S> {
     /// Reads the body if the log needs it, up to `max_request_body` and while there is memory. The request
     /// keeps its whole body, in which `stream` puts the unread rest after what was read.
     ///

@@ -33,7 +33,7 @@ use crate::{
 
 /// Runs each keyed request once and passes all others through unchanged.
 #[derive(Clone, Debug)]
-pub struct Idempotency<S> {
+pub struct Protect<S> {
     pub(super) inner: S,
     pub(super) route: Arc<KeyedRoute>,
 }
@@ -55,9 +55,9 @@ enum Kind<F, B> {
     Refused(Pin<Box<dyn Future<Output = Response<ResponseBody<B>>> + Send>>),
 }
 
-// === impl Idempotency ===
+// === impl Protect ===
 
-impl<S> Idempotency<S> {
+impl<S> Protect<S> {
     /// The wrapped service.
     #[doc(hidden)]
     pub fn get_mut(&mut self) -> &mut S {
@@ -178,7 +178,7 @@ impl<S> Idempotency<S> {
     }
 }
 
-impl<S, ReqBody, ResBody> Service<Request<ReqBody>> for Idempotency<S>
+impl<S, ReqBody, ResBody> Service<Request<ReqBody>> for Protect<S>
 where
     S: Service<Request<ReqBody>, Response = Response<ResBody>> + Clone + Send + 'static,
     S::Error: Into<BoxError> + Send,

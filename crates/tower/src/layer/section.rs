@@ -14,8 +14,7 @@ use uuid::Uuid;
 use crate::{
     agreement::RouteView,
     common::{
-        self, Host, LedgerModel, Lending, Limits, Plan, read_answer_secrets, read_pause,
-        read_previous,
+        self, Host, Ledger, Lending, Limits, Plan, read_answer_secrets, read_pause, read_previous,
     },
     idempotency::{
         OpensGate, Program, Protection, RouteVerifier,
@@ -36,8 +35,8 @@ section! {
     pub(super) struct LayerSettings {
         gateway_id: String = Field { presence: Presence::Default("layer"), ..common::GATEWAY_ID }
             => file.get("gateway_id").and_then(|id| id.name()),
-        ledger: LedgerModel = common::LEDGER => LedgerModel::read(file),
-        ledger_id: Option<Uuid> => file.get("ledger").map(|it| LedgerModel::read_id(&it)),
+        ledger: Ledger = common::LEDGER => Ledger::read(file),
+        ledger_id: Option<Uuid> => file.get("ledger").map(|it| Ledger::read_id(&it)),
         limits: Limits = common::LIMITS => read_limits(file, route.as_ref().map(|it| &it.1)),
         lending: Lending => Some(lending),
         key_secret: Option<Secret> = common::KEY_SECRET,

@@ -35,7 +35,7 @@ use crate::{
 /// examples.
 #[derive(Clone, Debug)]
 pub struct IdempotencyLayer {
-    pub(super) layer: idempotency::IdempotencyLayer,
+    pub(super) layer: idempotency::ProtectLayer,
     pub(super) disputes: Arc<Disputes>,
     has_error_pages: bool,
     pub(super) arbiter: Arbiter,
@@ -48,7 +48,7 @@ pub struct IdempotencyLayer {
 /// A service inside an [`IdempotencyLayer`]. It accepts any body, and passes on a [`RequestBody`].
 #[derive(Clone, Debug)]
 pub struct Idempotency<S> {
-    inner: idempotency::Idempotency<S>,
+    inner: idempotency::Protect<S>,
     disputes: Arc<Disputes>,
     has_error_pages: bool,
 }
@@ -88,7 +88,7 @@ impl IdempotencyLayer {
             secret: shared.secret.clone(),
             rules: Arc::new(protection.clone()),
         };
-        let layer = idempotency::IdempotencyLayer::protecting(shared, protection);
+        let layer = idempotency::ProtectLayer::new(shared, protection);
         Ok(Self {
             layer,
             disputes: Arc::new(disputes),

@@ -41,7 +41,7 @@ impl Builder {
         let basis = plan.agreement().bases().into_iter().flatten().next();
         let protection = Protection { basis, ..settings.protection().clone() };
         let shared = plan.shared(layer.arbiter.clone(), gateway.into());
-        layer.layer = idempotency::IdempotencyLayer::protecting(shared, protection);
+        layer.layer = idempotency::ProtectLayer::new(shared, protection);
         Ok(layer)
     }
 

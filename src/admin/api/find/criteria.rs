@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{IdempotencyKey, KeyRules, Note, References};
+use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, Note, References};
 use oncegate_ledger::Entry;
 
 use super::{
@@ -61,7 +61,7 @@ pub(super) fn paid(entry: &Entry, directory: &dyn Directory) -> Option<Paid> {
 
 fn unquoted(key: &str) -> Option<IdempotencyKey> {
     key.starts_with('"')
-        .then(|| IdempotencyKey::from_written(key.as_bytes(), KeyRules::ANY).ok())?
+        .then(|| IdempotencyKey::from_written(key.as_bytes(), AcceptedKeys::ANY).ok())?
 }
 
 // === impl Criteria ===

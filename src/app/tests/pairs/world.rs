@@ -21,7 +21,7 @@ use oncegate_core::{
 };
 use oncegate_ledger::{backend::IfInUse, section::Common};
 use oncegate_shared::testing::{self, Pair};
-use oncegate_tower::common::{LedgerKindModel, LedgerModel, Surroundings};
+use oncegate_tower::common::{Ledger, LedgerKind, Surroundings};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 use tokio::{sync::watch, time::sleep};
@@ -84,8 +84,8 @@ pub(super) async fn start(config: Setup, route: Arc<Route>) -> (Arc<World>, Cont
         commits_late: false,
     };
     let store = Pair::new(servers, clock.clone(), random);
-    let backend = |ledger: &LedgerModel, common: Common| {
-        let LedgerKindModel::Shared(shared) = &ledger.kind else { panic!("the file has Redis") };
+    let backend = |ledger: &Ledger, common: Common| {
+        let LedgerKind::Shared(shared) = &ledger.kind else { panic!("the file has Redis") };
         testing::backend(&store, 0, shared.options, common)
     };
     let (plan, around) = (config.plan(), Surroundings { clock: clock.clone(), backend: &backend });

@@ -3,12 +3,12 @@
 use http::{HeaderMap, HeaderName, HeaderValue};
 use proptest::prelude::*;
 
-use super::{IdempotencyKey, KeyError, KeyFormat, KeyRules};
+use super::{AcceptedKeys, IdempotencyKey, KeyError, KeyFormat};
 
 const NAME: HeaderName = HeaderName::from_static("idempotency-key");
-const RULES: KeyRules = KeyRules { max_length: 255, format: KeyFormat::Any };
+const RULES: AcceptedKeys = AcceptedKeys { max_length: 255, format: KeyFormat::Any };
 
-fn read_by(rules: KeyRules, lines: &[&[u8]]) -> Result<Option<String>, KeyError> {
+fn read_by(rules: AcceptedKeys, lines: &[&[u8]]) -> Result<Option<String>, KeyError> {
     let mut headers = HeaderMap::new();
     for line in lines {
         // HTTP parsers refuse other values.
@@ -50,9 +50,9 @@ fn a_key_from_elsewhere_has_the_same_limits() {
     let read = |text: &str, rules| IdempotencyKey::from_content(text, rules).map(drop);
     assert_eq!(read("", RULES), Err(KeyError::Empty));
     assert_eq!(read("a\tb", RULES), Err(KeyError::Control { at: 1 }));
-    let max = KeyRules { max_length: 2, ..RULES };
+    let max = AcceptedKeys { max_length: 2, ..RULES };
     assert_eq!(read("abc", max), Err(KeyError::TooLong { length: 3, max: 2 }));
-    let uuid = KeyRules { format: KeyFormat::Uuid, ..RULES };
+    let uuid = AcceptedKeys { format: KeyFormat::Uuid, ..RULES };
     assert_eq!(read("abc", uuid), Err(KeyError::NotUuid));
 }
 
@@ -116,7 +116,7 @@ fn control_and_non_ascii_bytes_are_refused_in_both_forms() {
 
 #[test]
 fn the_length_counts_after_unquoting() {
-    let rules = KeyRules { max_length: 3, ..RULES };
+    let rules = AcceptedKeys { max_length: 3, ..RULES };
     assert_eq!(read_by(rules, &[b"abc"]), Ok(Some("abc".to_owned())));
     assert_eq!(read_by(rules, &[br#""a\\c""#]), Ok(Some("a\\c".to_owned())));
     assert_eq!(read_by(rules, &[b"abcd"]), Err(KeyError::TooLong { length: 4, max: 3 }));
@@ -125,7 +125,7 @@ fn the_length_counts_after_unquoting() {
 
 #[test]
 fn no_configuration_allows_more_than_the_maximum() {
-    let rules = KeyRules { max_length: usize::MAX, ..RULES };
+    let rules = AcceptedKeys { max_length: usize::MAX, ..RULES };
     assert!(read_by(rules, &[&[b'a'; 1024]]).is_ok());
     let error = KeyError::TooLong { length: 1025, max: 1024 };
     assert_eq!(read_by(rules, &[&[b'a'; 1025]]), Err(error));
@@ -133,7 +133,7 @@ fn no_configuration_allows_more_than_the_maximum() {
 
 #[test]
 fn a_route_can_require_uuids_with_hyphens() {
-    let rules = KeyRules { format: KeyFormat::Uuid, ..RULES };
+    let rules = AcceptedKeys { format: KeyFormat::Uuid, ..RULES };
     let uuid = b"8e03978e-40d5-43e8-bc93-6894a57f9324";
     assert!(read_by(rules, &[uuid]).is_ok());
     assert!(read_by(rules, &[b"\"8E03978E-40D5-43E8-BC93-6894A57F9324\""]).is_ok());

@@ -20,7 +20,7 @@ pub use self::path::PathValues;
 pub(super) use self::values::Values;
 use super::{
     fingerprint::{Document, Found, MemberError, is_json_pointer},
-    key::{IdempotencyKey, KeyError, KeyRules},
+    key::{AcceptedKeys, IdempotencyKey, KeyError},
     scope::ScopePart,
 };
 
@@ -145,7 +145,7 @@ impl KeySources {
     pub fn read(
         &self,
         request: KeyCarrier<'_>,
-        rules: KeyRules,
+        rules: AcceptedKeys,
         required: bool,
     ) -> Result<Option<IdempotencyKey>, SourceError> {
         let (query, content) = (request.query.as_bytes(), Content::of(request));
@@ -214,7 +214,7 @@ fn join(parts: &[Option<IdempotencyKey>]) -> Result<IdempotencyKey, KeyError> {
     let escaped = |part: &IdempotencyKey| part.as_str().replace('%', "%25").replace('/', "%2F");
     let parts: Vec<_> =
         parts.iter().map(|it| it.as_ref().map(escaped).unwrap_or_default()).collect();
-    IdempotencyKey::from_content(&parts.join("/"), KeyRules::ANY)
+    IdempotencyKey::from_content(&parts.join("/"), AcceptedKeys::ANY)
 }
 
 fn in_json(

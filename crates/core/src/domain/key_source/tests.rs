@@ -22,7 +22,7 @@ fn read(from: &[&str], query: &str, content_type: &str, body: &str) -> Read {
         headers: &headers,
         body: body.as_bytes(),
     };
-    Ok(sources.read(request, KeyRules::ANY, false)?.map(|key| key.as_str().to_owned()))
+    Ok(sources.read(request, AcceptedKeys::ANY, false)?.map(|key| key.as_str().to_owned()))
 }
 
 /// A query and a form must give the same result.

@@ -43,8 +43,8 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use oncegate_core::{
     domain::{
-        BodyMode, CallerRule, Clock, IdempotencyKey, KeyFormat, KeyId, KeyRules, Origin, Recipe,
-        Retention, Scope, StoredBody, StoredResponse, Subject, Timestamp,
+        AcceptedKeys, BodyMode, CallerRule, Clock, IdempotencyKey, KeyFormat, KeyId, Origin,
+        Recipe, Retention, Scope, StoredBody, StoredResponse, Subject, Timestamp,
     },
     telemetry::{KeyEvent, KeyNaming, Noted, RouteMetrics, noted, trace::Trace},
 };
@@ -118,7 +118,7 @@ impl World {
     fn call(&self, key: &str, body: &'static str) -> KeyedCall {
         let name = HeaderName::from_static("idempotency-key");
         let headers = HeaderMap::from_iter([(name.clone(), HeaderValue::from_str(key).unwrap())]);
-        let rules = KeyRules { max_length: 255, format: KeyFormat::Any };
+        let rules = AcceptedKeys { max_length: 255, format: KeyFormat::Any };
         let key = IdempotencyKey::read(&headers, &name, rules).unwrap().unwrap();
         let rule = CallerRule::of_headers([]);
         let scope = rule.scope_of(&headers).unwrap();

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Uri, header};
 use oncegate_core::{
     domain::{
-        CallerRule, Fingerprint, IdempotencyKey, KeyError, KeyId, KeyRules, KeySources, Scope,
+        AcceptedKeys, CallerRule, Fingerprint, IdempotencyKey, KeyError, KeyId, KeySources, Scope,
         Secret, Subject,
     },
     header_value,
@@ -112,7 +112,7 @@ impl Protection {
         let is_joined = self.key_from.as_ref().is_some_and(KeySources::is_joined);
         let may_be_earlier = self.previous.is_some() && self.has_order_keys();
         let is_any = is_joined || may_be_earlier || self.is_unverified();
-        let accepted = if is_any { KeyRules::ANY } else { self.key };
+        let accepted = if is_any { AcceptedKeys::ANY } else { self.key };
         if self.key_from.is_some() {
             return IdempotencyKey::from_written(text.as_bytes(), accepted);
         }
@@ -270,7 +270,7 @@ impl Sources<'_> {
             return Some(Id { key: current.key.clone(), ..id });
         }
         let key = if leaves_header {
-            IdempotencyKey::read(&subject.headers, &settings.header, KeyRules::ANY).ok()??
+            IdempotencyKey::read(&subject.headers, &settings.header, AcceptedKeys::ANY).ok()??
         } else {
             current.key.clone()
         };

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::HeaderMap;
 use oncegate_core::{
     domain::{
-        Code, IdempotencyKey, KeyCarrier, KeyId, KeyRules, KeySources, MemberError, Scope,
+        AcceptedKeys, Code, IdempotencyKey, KeyCarrier, KeyId, KeySources, MemberError, Scope,
         SourceError, spelling::is_same_variable,
     },
     telemetry::key_only_in_path,
@@ -169,7 +169,7 @@ async fn with_digest(
         None
     };
     let key = format!("{}/{}", id.as_str(), digest.unwrap_or_else(|| hex(body)));
-    let key = IdempotencyKey::from_content(&key, KeyRules::ANY);
+    let key = IdempotencyKey::from_content(&key, AcceptedKeys::ANY);
     key.map_err(|error| invalid(format!("With the digest of the body, {error}.")))
 }
 

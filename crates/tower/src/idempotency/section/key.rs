@@ -1,7 +1,7 @@
 //! Reads which keys a route accepts, and where they are.
 
 use oncegate_core::{
-    domain::{KeyFormat, KeyPart, KeyRules, KeySources, ScopePart},
+    domain::{AcceptedKeys, KeyFormat, KeyPart, KeySources, ScopePart},
     settings::{Field, Measure, Shape, Text, Value, Words},
 };
 
@@ -39,9 +39,9 @@ pub(super) const KEY: &[Field] = &[
 ];
 
 /// `rules` has the section `key`.
-pub(super) fn read(rules: &Value<'_>) -> Option<KeyRules> {
+pub(super) fn read(rules: &Value<'_>) -> Option<AcceptedKeys> {
     let key = rules.get("key")?;
-    Some(KeyRules { max_length: key.count("max_length")?, format: key.choice("format")? })
+    Some(AcceptedKeys { max_length: key.count("max_length")?, format: key.choice("format")? })
 }
 
 /// Where else the key is. Returns `Some(None)` if only the header has keys.

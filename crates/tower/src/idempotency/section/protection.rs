@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::{HeaderName, Method, StatusCode};
 use oncegate_core::{
-    domain::{CallerRule, KeyRules, KeySources, Recipe, ReferenceRules, Secret},
+    domain::{AcceptedKeys, CallerRule, KeySources, Recipe, ReferenceRules, Secret},
     section,
     settings::{
         Field, Measure, Shape, Value, Words,
@@ -95,7 +95,7 @@ section! {
             Shape::Text(NAME),
             "Routes with the same namespace share their keys. The default is the route's name.",
         ) => read_namespace(rules, route.name),
-        pub key: KeyRules = Field::default(
+        pub key: AcceptedKeys = Field::default(
             "key",
             "{}",
             Shape::Section(KEY),

@@ -47,7 +47,7 @@ async fn a_call_keeps_its_place_on_the_connection_until_it_ends() {
         sleep(CALL).await;
         Ok::<_, Infallible>(created())
     });
-    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
 
     assert!(timeout(CALL / 2, layer.layer(api).oneshot(request)).await.is_err());
 

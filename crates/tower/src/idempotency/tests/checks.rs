@@ -29,7 +29,7 @@ async fn a_misspelled_key_is_refused_and_a_forged_receipt_is_removed() {
 #[tokio::test(start_paused = true)]
 async fn protect_runs_a_key_once_with_the_given_service() {
     let world = World::new();
-    let layer = IdempotencyLayer::protecting(world.shared, world.settings).layer(());
+    let layer = ProtectLayer::new(world.shared, world.settings).layer(());
     let service = service_fn(|_| async { Ok::<_, Infallible>(created()) });
     for expected in [Outcome::Executed, Outcome::Replayed] {
         let request = keyed("k", "");

@@ -61,7 +61,7 @@ impl Shop {
             }
         });
         let World { shared, settings, .. } = &self.world;
-        let service = IdempotencyLayer::protecting(shared.clone(), settings.clone()).layer(api);
+        let service = ProtectLayer::new(shared.clone(), settings.clone()).layer(api);
         for _ in 0..count {
             self.sent += 1;
             let mut request = keyed("k", "{}");

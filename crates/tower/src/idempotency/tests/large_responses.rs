@@ -35,7 +35,7 @@ async fn pay<const N: usize>(
         }
         std::future::ready(response.ok_or("the API was called twice"))
     });
-    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
     layer.layer(api).oneshot(keyed("k", "")).await.unwrap()
 }
 

@@ -274,7 +274,7 @@ async fn a_call_that_outlasts_its_client_counts_as_a_success_only_if_that_client
                 Ok::<_, Infallible>(created())
             }
         });
-        let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+        let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
 
         let response = timeout(5 * SECOND, layer.layer(api).oneshot(keyed("k", ""))).await;
         timeout(30 * SECOND, world.shared.arbiter.idle()).await.unwrap();

@@ -63,7 +63,7 @@ impl Sending {
             .body(body)
             .unwrap();
         let inner = service_fn(|_: Request<Arriving>| async { Ok::<_, Infallible>(created()) });
-        let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+        let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
         let answer = layer.layer(inner).oneshot(request);
         let answer = tokio::spawn(async move { answer.await.unwrap() });
         // In paused time this lets every other task run first.

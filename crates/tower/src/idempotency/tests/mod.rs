@@ -112,7 +112,7 @@ impl World {
                 answered
             }
         });
-        let layer = IdempotencyLayer::protecting(self.shared.clone(), self.settings.clone());
+        let layer = ProtectLayer::new(self.shared.clone(), self.settings.clone());
         layer.layer(inner).oneshot(request).await.unwrap()
     }
 
@@ -348,7 +348,7 @@ async fn a_body_that_takes_too_long_is_refused_and_locks_no_key() {
     }
     let world = World::new();
     let inner = service_fn(|_: Request<Never>| async { Ok::<_, Infallible>(created()) });
-    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
     let started = tokio::time::Instant::now();
     let answer = layer.layer(inner).call(keyed("k", "").map(|_| Never)).await.unwrap();
     assert_eq!(started.elapsed(), world.shared.body_timeout);

@@ -4,7 +4,7 @@
 use std::io;
 
 use http::HeaderName;
-use oncegate_core::domain::{KeyFormat, KeyRules};
+use oncegate_core::domain::{AcceptedKeys, KeyFormat};
 
 use super::{memory::Sending, *};
 
@@ -45,8 +45,8 @@ async fn a_retry_whose_body_is_cut_off_or_too_slow_must_keep_its_key() {
 async fn a_retry_must_keep_its_key_if_changed_rules_refuse_it() {
     type Change = fn(&mut Protection);
     let changes: [(&str, Change); 5] = [
-        ("key-invalid", |new| new.key = KeyRules { format: KeyFormat::Uuid, ..new.key }),
-        ("key-invalid", |new| new.key = KeyRules { max_length: 3, ..new.key }),
+        ("key-invalid", |new| new.key = AcceptedKeys { format: KeyFormat::Uuid, ..new.key }),
+        ("key-invalid", |new| new.key = AcceptedKeys { max_length: 3, ..new.key }),
         ("key-missing", |new| new.header = HeaderName::from_static("x-request-key")),
         ("scope-missing", |new| {
             new.scope = CallerRule::of_headers([HeaderName::from_static("x-shop")]);

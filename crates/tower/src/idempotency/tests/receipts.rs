@@ -136,7 +136,7 @@ async fn pay(world: &World, key: &'static str, script: &[Call]) -> Answer {
         let next = script.get(sends.fetch_add(1, Ordering::SeqCst) as usize);
         next.unwrap_or(&Call::Pays).play(request, Arc::clone(&calls))
     });
-    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
     let responding = layer.layer(proxy).oneshot(keyed(key, ""));
     let response = timeout(2 * REQUEST_TIMEOUT, responding).await.expect("it hangs").unwrap();
     let (head, body) = response.into_parts();

@@ -60,7 +60,7 @@ async fn a_retry_whose_time_ends_while_it_connects_is_not_resent() {
             Ok::<_, BoxError>(created())
         }
     });
-    let layer = IdempotencyLayer::protecting(world.shared.clone(), world.settings.clone());
+    let layer = ProtectLayer::new(world.shared.clone(), world.settings.clone());
     let (_, refusal) = problem(layer.layer(slow).oneshot(keyed("k", "")).await.unwrap()).await;
     assert_eq!(refusal["outcome"], "unknown");
     assert_eq!((lose(&world).await, world.calls()), (StatusCode::CONFLICT, 1));

@@ -9,7 +9,9 @@ use super::{
     generated::{Random, recipes, reference_rules, requests},
     *,
 };
-use crate::domain::{ClaimValues, IdempotencyKey, KeyCarrier, KeyId, KeyRules, PathValues, Scope};
+use crate::domain::{
+    AcceptedKeys, ClaimValues, IdempotencyKey, KeyCarrier, KeyId, PathValues, Scope,
+};
 
 /// Sums up many results, as 64 hex digits.
 fn summary(results: impl Iterator<Item = Vec<u8>>) -> String {
@@ -45,7 +47,8 @@ fn key_ids_are_those_of_release_0_7() {
     let (mut random, raw, scope) = (Random::new(), recipe(BodyMode::Raw), Scope::anonymous());
     let results = requests().take(500).map(|request| {
         let secret = request.secret.as_deref();
-        let key = IdempotencyKey::from_content(&"k".repeat(1 + random.below(255)), KeyRules::ANY);
+        let key =
+            IdempotencyKey::from_content(&"k".repeat(1 + random.below(255)), AcceptedKeys::ANY);
         let keyed = KeyId::new(secret, "charges", &scope, &key.unwrap());
         let keyless = KeyId::keyless(secret, "charges", &scope, None, &request.fingerprint(&raw));
         [keyed, keyless, KeyId::sample(secret)].map(|id| *id.as_bytes()).concat()

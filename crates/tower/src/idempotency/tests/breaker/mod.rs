@@ -77,7 +77,7 @@ impl Shop {
         let request = Request::post(path).header("host", "api").header("x-api-key", caller);
         let request = request.header("idempotency-key", key).body(Full::<Bytes>::default());
         let World { shared, settings, .. } = &self.world;
-        let layer = IdempotencyLayer::protecting(shared.clone(), settings.clone());
+        let layer = ProtectLayer::new(shared.clone(), settings.clone());
         layer.layer(api).oneshot(request.unwrap()).await.unwrap()
     }
 
