@@ -7,6 +7,8 @@ use std::{
     path::Path,
 };
 
+use encoding_rs::UTF_8;
+
 /// Reads a whole file. `None` if it has more than `max_bytes`.
 pub fn read(path: &Path, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
     read_from(File::open(path)?, max_bytes)
@@ -22,26 +24,16 @@ pub fn read_from(source: impl Read, max_bytes: u64) -> io::Result<Option<Vec<u8>
 /// Removes a byte order mark, and converts the UTF-16 that it announces, as Windows PowerShell writes
 /// it. Other bytes stay as they are, so the result can be invalid UTF-8.
 pub fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| -> Option<String> {
-        let (pairs, []) = bytes.as_chunks() else { return None };
-        char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect()
-    };
-    let converted = match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => return rest.into(),
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => None,
-    };
-    converted.map_or(bytes.into(), |text| text.into_bytes().into())
+    match UTF_8.decode(bytes) {
+        (Cow::Owned(text), _, false) => text.into_bytes().into(),
+        _ => bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).into(),
+    }
 }
 
 /// Like [`to_utf8`], with U+FFFD for each invalid byte. A comment in Latin-1 then does no harm, but the
 /// caller must refuse that character where it matters.
 pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    match to_utf8(bytes) {
-        Cow::Borrowed(bytes) => String::from_utf8_lossy(bytes),
-        Cow::Owned(bytes) => String::from_utf8_lossy(&bytes).into_owned().into(),
-    }
+    UTF_8.decode(bytes).0
 }
 
 /// `text` as different programs save it.
@@ -62,6 +54,11 @@ mod tests {
             assert_eq!(decode(&bytes), "é: 🦀\r\n");
         }
         assert_eq!(decode(b"caf\xe9"), "caf\u{fffd}");
+    }
+
+    #[test]
+    fn bytes_that_are_no_text_stay_as_they_are() {
+        assert_eq!(&*to_utf8(b"\xef\xbb\xbfa\xe9\x00\xff"), b"a\xe9\x00\xff");
         assert_eq!(&*to_utf8(b"\xff\xfea"), b"\xff\xfea");
     }
 
