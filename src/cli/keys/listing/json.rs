@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
-use super::{Format, Omissions, Stopped, node::Node};
+use super::{Format, Omissions, Stopped};
 
 #[derive(Default)]
 pub(in crate::cli::keys) struct Json {
@@ -13,15 +13,12 @@ pub(in crate::cli::keys) struct Json {
 }
 
 /// The text of an element of `keys`.
-pub(in crate::cli::keys) struct Element(Vec<u8>);
+pub(in crate::cli::keys) struct Element(String);
 
 const START: &str = "{\n  \"keys\": [";
 
-/// Enough for most keys.
-const ELEMENT_BYTES: usize = 2048;
-
 /// A key is in an array, which is in an object.
-const ELEMENT_DEPTH: usize = 2;
+const NEW_LINE: &str = "\n    ";
 
 fn start_element(out: &mut impl Write, is_first: bool) -> io::Result<()> {
     out.write_all(if is_first { b"\n    " } else { b",\n    " })
@@ -40,7 +37,7 @@ impl Format for Json {
         }
         start_element(out, !self.has_keys)?;
         self.has_keys = true;
-        Ok(out.write_all(&key.0)?)
+        Ok(out.write_all(key.0.as_bytes())?)
     }
 
     fn finish(self, omissions: Omissions, out: &mut impl Write) -> Result<(), Stopped> {
@@ -62,8 +59,7 @@ impl Format for Json {
 
 impl<'de> Deserialize<'de> for Element {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut text = Vec::with_capacity(ELEMENT_BYTES);
-        Node::deserialize(deserializer)?.write(ELEMENT_DEPTH, &mut text);
-        Ok(Self(text))
+        let text = serde_json::to_string_pretty(&Value::deserialize(deserializer)?);
+        Ok(Self(text.map_err(D::Error::custom)?.replace('\n', NEW_LINE)))
     }
 }

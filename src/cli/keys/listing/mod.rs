@@ -5,7 +5,6 @@
 
 mod csv;
 mod json;
-mod node;
 mod spool;
 mod table;
 
