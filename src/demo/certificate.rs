@@ -1,10 +1,9 @@
 //! Creates a certificate for the demo, and deletes it at the end.
 
 use std::{
-    fs::{self, DirBuilder},
-    io,
+    fs::{self, Permissions},
     net::SocketAddr,
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::PermissionsExt,
     path::PathBuf,
 };
 
@@ -12,14 +11,14 @@ use oncegate_core::{
     BoxError,
     tls::{ClientCertificates, Files, IdentityFiles, ServerRules, Side, Version},
 };
-use uuid::Uuid;
+use tempfile::TempDir;
 
 use crate::config::ListenTls;
 
 /// A certificate and its key, in a folder that only this user can read.
 #[derive(Debug)]
 pub(super) struct Certificate {
-    folder: PathBuf,
+    folder: TempDir,
 }
 
 // === impl Certificate ===
@@ -29,9 +28,10 @@ impl Certificate {
     pub(super) fn create(gateway: SocketAddr) -> Result<Self, BoxError> {
         let names = vec!["localhost".to_owned(), gateway.ip().to_string()];
         let created = rcgen::generate_simple_self_signed(names)?;
-        let folder = format!("oncegate-demo-{}", Uuid::new_v4().simple());
-        let certificate = Self { folder: std::env::temp_dir().join(folder) };
-        DirBuilder::new().mode(0o700).create(&certificate.folder)?;
+        let private = Permissions::from_mode(0o700);
+        let folder =
+            tempfile::Builder::new().prefix("oncegate-demo-").permissions(private).tempdir()?;
+        let certificate = Self { folder };
         fs::write(certificate.path(), created.cert.pem())?;
         fs::write(certificate.key(), created.signing_key.serialize_pem())?;
         Ok(certificate)
@@ -39,11 +39,11 @@ impl Certificate {
 
     /// The file that clients must trust.
     pub(super) fn path(&self) -> PathBuf {
-        self.folder.join("tls.crt")
+        self.folder.path().join("tls.crt")
     }
 
     fn key(&self) -> PathBuf {
-        self.folder.join("tls.key")
+        self.folder.path().join("tls.key")
     }
 
     pub(super) fn settings(&self, http2: bool) -> ListenTls {
@@ -60,16 +60,6 @@ impl Certificate {
                 http2,
                 client_certificate: ClientCertificates::Optional,
             },
-        }
-    }
-}
-
-impl Drop for Certificate {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.folder)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            tracing::warn!(folder = %self.folder.display(), %error, "could not delete the certificate");
         }
     }
 }
