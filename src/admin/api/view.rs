@@ -163,7 +163,7 @@ fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
         earlier_attempt_may_have_run: entry.may_have_run,
         gateway: entry.origin.gateway.to_string(),
         request_id: entry.origin.request_id.to_string(),
-        trace_id: entry.origin.trace.map(|trace| hex(&trace.trace_id)),
+        trace_id: entry.origin.trace.map(|trace| hex::encode(trace.trace_id)),
         begun_at: entry.begun_at.map(Timestamp::to_rfc3339),
         since: entry.since.to_rfc3339(),
         age_seconds: age.as_secs(),
@@ -262,21 +262,12 @@ fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
     RequestView {
         compared_body: body,
         compared_headers: headers,
-        fingerprint: hex(&fingerprint.digest),
+        fingerprint: hex::encode(fingerprint.digest),
         key: line.and_then(|(.., key)| directory.client_key(id, key)),
         keyless: id.is_keyless(),
         method,
         path,
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text.extend([byte >> 4, byte & 15].map(|digit| char::from(DIGITS[usize::from(digit)])));
-    }
-    text
 }
 
 fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> ResponseView<'_> {

@@ -119,8 +119,7 @@ impl Asset {
 pub(super) fn router() -> Router {
     ASSETS.iter().fold(Router::new(), |router, asset| {
         let digest = Sha256::digest(asset.bytes);
-        let digest = digest[..8].iter().fold(0, |digest, byte| digest << 8 | u64::from(*byte));
-        let tag = format!("\"{digest:016x}\"");
+        let tag = format!("\"{}\"", hex::encode(&digest[..8]));
         let tag = HeaderValue::try_from(tag).expect("hex digits are valid");
         let respond = async move |request: HeaderMap| asset.respond(tag, &request);
         router.route(asset.path, get(respond))

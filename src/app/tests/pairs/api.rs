@@ -77,16 +77,9 @@ struct Reply {
     body: String,
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
-}
-
 pub(super) fn signature(body: &[u8]) -> String {
     let signer = Hmac::<Sha256>::new_from_slice(b"secret-of-the-sender").unwrap();
-    hex(&signer.chain_update(body).finalize().into_bytes())
+    hex::encode(signer.chain_update(body).finalize().into_bytes())
 }
 
 // === impl Api ===

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{
-    api::{Name, hex, signature},
+    api::{Name, signature},
     features::{Duty, Naming},
     route::{Kind, Route},
 };
@@ -113,7 +113,7 @@ impl Payment {
         let is_order = self.naming.has_order() && self.first.has("key.from");
         let mut key = if is_order { self.order() } else { self.key_header(0).unwrap_or_default() };
         if route.is("verifier", "unverified") {
-            key = format!("{key}/{}", hex(&Sha256::digest(self.body(route))));
+            key = format!("{key}/{}", hex::encode(Sha256::digest(self.body(route))));
         }
         let scope =
             json!({ "X-Account": self.caller, "X-Token": self.token(), "cookie:sid": self.caller });
