@@ -198,19 +198,10 @@ fn read_address(value: &Value<'_>) -> Option<SocketAddr> {
     }
 }
 
-/// Reads a network like `010.000.000.000/8` as decimal. Releases have accepted that, but `ipnet` refuses it.
-fn padded_network(text: &str) -> Option<IpNet> {
-    let (address, prefix) = text.split_once('/')?;
-    let octets: Option<Vec<u8>> = address.split('.').map(|octet| octet.parse().ok()).collect();
-    let octets: [u8; 4] = octets?.try_into().ok()?;
-    IpNet::new(octets.into(), prefix.parse().ok()?).ok()
-}
-
 fn read_network(value: &Value<'_>) -> Option<IpNet> {
     let text = value.text()?;
     let address = || text.parse::<IpAddr>().ok().map(IpNet::from);
-    let network = text.parse::<IpNet>().ok().or_else(address).or_else(|| padded_network(text));
-    let Some(network) = network else {
+    let Some(network) = text.parse::<IpNet>().ok().or_else(address) else {
         return value.is_not(
             "is not a network",
             "write a network or an address, like `10.0.0.0/8` or `::1`",

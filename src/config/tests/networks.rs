@@ -16,11 +16,11 @@ fn read(network: &str) -> Option<String> {
     Some(setup.config.listen.trusted_proxies.networks[0].to_string())
 }
 
+/// Some programs read such a number as octal, and others as decimal.
 #[test]
-fn a_network_with_leading_zeros_is_decimal() {
-    assert_eq!(read("010.000.0.0/8").unwrap(), "10.0.0.0/8");
-    assert_eq!(read("192.168.001.000/24").unwrap(), "192.168.1.0/24");
-    for wrong in ["010.0.0/8", "010.0.0.256/32", "010.0.0.0/33", "010.0.0.1/8"] {
+fn a_network_with_leading_zeros_is_refused() {
+    assert_eq!(read("10.0.0.0/8").unwrap(), "10.0.0.0/8");
+    for wrong in ["010.000.0.0/8", "192.168.001.000/24", "010.0.0.1"] {
         assert_eq!(read(wrong), None, "{wrong}");
     }
 }
