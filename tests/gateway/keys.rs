@@ -338,7 +338,7 @@ async fn unknown_keys_are_found_by_cause_and_time_and_named_after_a_crash() {
         listed.text
     };
 
-    let interrupted = listed(&gateway, &["--cause", "interrupted", "--since", "1h"]).await;
+    let interrupted = listed(&gateway, &["--cause", "interrupted", "--since", "1h30m"]).await;
     assert_eq!(interrupted.lines().count(), 2, "{interrupted}");
     for part in [&cut[..], "interrupted", "tested-", "POST /v1/charges", " cut "] {
         assert!(interrupted.contains(part), "{part}: {interrupted}");

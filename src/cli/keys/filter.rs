@@ -1,7 +1,10 @@
 //! Chooses keys by their route, cause, status and time.
 
 use clap::Args;
-use oncegate_core::domain::{Clock, StatusRange, Timestamp};
+use oncegate_core::{
+    domain::{Clock, StatusRange, Timestamp},
+    settings::Measure,
+};
 
 /// Which keys to list.
 #[derive(Args, Debug)]
@@ -29,16 +32,10 @@ fn status(text: &str) -> Result<String, &'static str> {
 /// Reads a time, or how long ago it was. Returns the beginning of a time by RFC 3339, in UTC.
 fn since(text: &str) -> Result<String, &'static str> {
     const WRONG: &str = "write a time span like `2h`, or a time in UTC like `2026-12-17T06:31`";
-    const UNITS: [(char, u64); 4] = [('s', 1), ('m', 60), ('h', 3600), ('d', 86400)];
     if Timestamp::is_start_of_rfc3339(text) {
         return Ok(text.trim_end_matches('Z').to_owned());
     }
-    let (number, seconds) = UNITS
-        .iter()
-        .find_map(|(unit, seconds)| Some((text.strip_suffix(*unit)?, seconds)))
-        .ok_or(WRONG)?;
-    let number: u64 = number.parse().map_err(|_| WRONG)?;
-    let millis = number.saturating_mul(seconds * 1000);
+    let millis = Measure::Duration.read(text, &(0..=u64::MAX)).map_err(|_| WRONG)?;
     let now = Clock::system().wall().as_millis();
     Ok(Timestamp::from_millis(now.saturating_sub(millis)).to_rfc3339())
 }
