@@ -1,5 +1,6 @@
 //! Values are read as they were written, and everything else is refused.
 
+mod pinned;
 mod sealed;
 
 use std::{sync::Arc, time::Duration};

@@ -24,7 +24,7 @@ const NEW: Option<[u8; 32]> = Some([8; 32]);
 ///   bytes 1 for the head, and twelve bytes 2 for the body.
 /// - The associated data is the key id, the fencing token and the status. Numbers are big-endian.
 /// - The record names the secret by the first 8 bytes of its HMAC-SHA-256 of `oncegate answer secret name 1`.
-const VALUE: &str = "\
+pub(super) const VALUE: &str = "\
     EQYQAwMDAwMDAwMDAwMDAwMDAwEFAQAAAQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEAXIBZwFpChTJ\
     AQABFLSu10iSR7MCqWOAGX0zlVV5c/1JQMA/O5Ktns05CQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQlg\
     u4N/yChLGbPnEz4ToAV+2aB/fRaYiw4A";

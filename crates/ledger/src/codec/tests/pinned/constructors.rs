@@ -1,0 +1,119 @@
+//! Builds our types from plain parts. No other file of this guard knows the fields that can move.
+
+use std::{sync::Arc, time::Duration};
+
+use http::{HeaderMap, HeaderName, StatusCode};
+use hyper::ext::ReasonPhrase;
+use oncegate_core::domain::{
+    Annex, AttemptId, BodyMode, ClientRequest, FencingToken, Fingerprint, Intent, NextHop, Note,
+    Origin, Recipe, Record, Retention, StoredBody, StoredResponse, Timestamp, TracePoint,
+};
+
+use crate::{alias::Link, codec::sealed::add_envelope};
+
+/// The notes that a response can get before its attempt is completed.
+#[derive(Default)]
+pub(super) struct EarlyNotes {
+    pub(super) next_hop: Option<NextHop>,
+    /// A `Set-Cookie` line, and when the API sent it.
+    pub(super) cookie: Option<(&'static str, Timestamp)>,
+    pub(super) decided_by: Option<String>,
+}
+
+pub(super) fn origin(
+    [route, gateway, request_id]: [String; 3],
+    trace: Option<TracePoint>,
+    link: Option<Link>,
+) -> Origin {
+    let origin = Origin {
+        route: route.into(),
+        gateway: gateway.into(),
+        request_id: request_id.into(),
+        trace,
+    };
+    link.into_iter().fold(origin, |origin, link| link.add_to(&origin))
+}
+
+/// `pointers` are the ignored members of JSON, and `fields` the ignored names of a query or a form.
+pub(super) fn recipe(
+    version: u8,
+    mode: &str,
+    (pointers, fields): (Vec<String>, Vec<String>),
+    (headers, authority): (Vec<HeaderName>, bool),
+) -> Recipe {
+    let body = match mode {
+        "raw" => BodyMode::Raw,
+        "json" => BodyMode::Json { ignore: pointers },
+        "form" => BodyMode::Form,
+        "multipart" => BodyMode::Multipart,
+        _ => BodyMode::None,
+    };
+    Recipe { version, ..Recipe::new(body, headers, authority).ignoring(fields) }
+}
+
+/// The caller fills in the numbers and times.
+pub(super) fn intent(
+    attempt_id: AttemptId,
+    (fingerprint, origin): (Fingerprint, Origin),
+    request: Option<ClientRequest>,
+    annex: Annex,
+) -> Intent {
+    let intent = Intent {
+        attempt_id,
+        attempt: 1,
+        token: FencingToken::new(1),
+        may_have_run: false,
+        fingerprint,
+        retention: Retention { completed: Duration::ZERO, unknown: None },
+        settles_within: None,
+        origin,
+        request: request.map(Arc::new),
+        begun_at: Timestamp::from_millis(0),
+        cause: None,
+    };
+    intent.with_annex(&{ annex })
+}
+
+/// Adds the notes in the same order as the gateway.
+pub(super) fn response(
+    (status, reason): (StatusCode, Option<ReasonPhrase>),
+    mut headers: HeaderMap,
+    body: StoredBody,
+    notes: EarlyNotes,
+) -> StoredResponse {
+    if let Some(next_hop) = notes.next_hop {
+        next_hop.write(&mut headers);
+    }
+    if let Some((cookie, sent_at)) = notes.cookie {
+        headers.append("set-cookie", cookie.parse().unwrap());
+        Note::CookiesAt.set(&mut headers, sent_at.as_millis().into());
+    }
+    if let Some(operator) = notes.decided_by {
+        Note::DecidedBy.set_text(&mut headers, &operator);
+    }
+    StoredResponse { status, reason, headers, body }
+}
+
+/// What encryption leaves of a response. Its real envelope has a random salt.
+pub(super) fn sealed(response: StoredResponse, envelope: &[u8]) -> StoredResponse {
+    let mut headers = response.notes();
+    add_envelope(&mut headers, envelope);
+    StoredResponse { reason: None, headers, ..response }
+}
+
+pub(super) fn watched(mut record: Record, text: &str) -> Record {
+    Note::Watched.set_text(&mut record.response.headers, text);
+    record
+}
+
+pub(super) fn tombstone(record: Record) -> Record {
+    Record { response: record.response.into_tombstone(), ..record }
+}
+
+pub(super) fn erased(record: Record) -> Record {
+    Record { response: record.response.erased(), ..record }
+}
+
+pub(super) fn for_alias(record: Record) -> Record {
+    Record { response: record.response.for_alias(), ..record }
+}
