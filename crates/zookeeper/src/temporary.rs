@@ -40,6 +40,7 @@ impl RootSession {
         match timeout(CONNECT_TIMEOUT, visit(&settings)).await {
             Ok(Ok((client, _))) => Ok(Self(client, settings)),
             Ok(Err(OpenError::Connect { servers, .. })) => Err(servers.into()),
+            Ok(Err(OpenError::Login(error))) => Err(error.into()),
             Ok(Err(error)) => Err(error.into()),
             Err(_elapsed) => Err("no server responds in time".into()),
         }

@@ -6,7 +6,6 @@ use super::{Client, Examination, OpenError, Silent};
 use crate::{
     session::{
         ask::{ask_all, voters},
-        error::is_login,
         link::screen::{ADVICE, Screen},
         strays::Strays,
     },
@@ -46,9 +45,7 @@ impl Examination<'_> {
                     Some(trouble) => (Severity::Fail, format!("{trouble}; {ADVICE}")),
                     None => judge(&server),
                 },
-                Some(OpenError::Connect { servers: reason, source }) if is_login(&source) => {
-                    (Severity::Fail, reason)
-                }
+                Some(OpenError::Login(error)) => (Severity::Fail, error.to_string()),
                 Some(OpenError::Connect { .. } | OpenError::Overdue) => {
                     let kdc = if settings.ensemble.has(Auth::KERBEROS) { "the KDC, " } else { "" };
                     let silent = || {

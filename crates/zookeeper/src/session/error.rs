@@ -11,9 +11,11 @@ use crate::{paths::Layout, record_store::StoreError, tls::TlsRefusal};
 /// Why there is no session.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// `servers` has what each of them answered when asked about itself, or why the login failed.
+    /// `servers` has what each of them answered when asked about itself.
     #[error("no server of ledger.zookeeper.servers gives a session: {servers}")]
     Connect { servers: String, source: Error },
+    #[error("no server of ledger.zookeeper.servers gives a session: {0}")]
+    Login(LoginError),
     /// No answer arrived within `Settings::timeout`.
     #[error("no session within ledger.timeout")]
     Overdue,
@@ -34,9 +36,8 @@ pub enum OpenError {
     NoLease { negotiated: Duration, tick: Duration },
     #[error("ledger.zookeeper.root {root} cannot be used: {reason}")]
     Root { root: String, reason: String, is_final: bool },
-    /// Each of `conflicts` names a setting.
     #[error("{}", oncegate_ledger::disagreement(None, .conflicts, oncegate_ledger::REBIND_COMMAND))]
-    Keys { conflicts: String },
+    Keys { conflicts: Vec<oncegate_ledger::Conflict> },
     #[error(
         "completed records have left this ledger for a record store, and their retries would run \
          again here; use the version of the other gateways, with their ledger.records"
@@ -50,24 +51,11 @@ pub enum OpenError {
     Threads(#[source] std::io::Error),
 }
 
-/// The `source` of [`OpenError::Connect`] after a login that no retry can help.
-const LOGIN_REFUSED: Error = Error::AuthFailed;
-
-/// The `source` of that error after a failed login that may succeed later.
-const LOGIN_PENDING: Error = Error::NoAuth;
-
-/// Whether this `source` of [`OpenError::Connect`] stands for a failed login.
-pub(crate) fn is_login(source: &Error) -> bool {
-    [LOGIN_REFUSED, LOGIN_PENDING].contains(source)
-}
-
 // === impl OpenError ===
 
-/// Reports a failed login with an existing variant, because the public enum can't get a new one.
 impl From<LoginError> for OpenError {
     fn from(error: LoginError) -> Self {
-        let source = if error.is_final() { LOGIN_REFUSED } else { LOGIN_PENDING };
-        Self::Connect { servers: error.to_string(), source }
+        Self::Login(error)
     }
 }
 
@@ -77,7 +65,6 @@ impl OpenError {
         Self::Root { root: layout.root().to_owned(), reason, is_final }
     }
 
-    /// Reports slow servers with an existing variant, because the public enum can't get a new one.
     pub(super) fn slow(layout: &Layout, delay: Duration) -> Self {
         let reason = format!(
             "writes are too slow, one took {} ms; if this lasts, check the servers' disks and \
@@ -89,8 +76,7 @@ impl OpenError {
 
     /// Whether a server has refused the credentials.
     pub(super) fn is_refusal(&self) -> bool {
-        matches!(self, Self::Auth)
-            || matches!(self, Self::Connect { source, .. } if *source == LOGIN_REFUSED)
+        matches!(self, Self::Auth) || matches!(self, Self::Login(error) if error.is_final())
     }
 
     /// Whether no retry can help until somebody changes the configuration.
@@ -104,8 +90,8 @@ impl OpenError {
             | Self::RecordsMoved => true,
             Self::Root { is_final, .. } => *is_final,
             Self::Records(error) => error.is_final(),
-            Self::Connect { .. } => self.is_refusal(),
-            Self::OtherRecords | Self::Overdue | Self::Tls(_) => false,
+            Self::Login(error) => error.is_final(),
+            Self::Connect { .. } | Self::OtherRecords | Self::Overdue | Self::Tls(_) => false,
         }
     }
 }

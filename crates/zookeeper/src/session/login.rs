@@ -12,7 +12,7 @@ use crate::settings::{Auth, Ensemble};
 
 /// Why a login with `sasl`, `kerberos` or `x509` failed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum LoginError {
+pub enum LoginError {
     #[error(
         "the SASL login is refused; check that the servers' JAAS file has the user and the password \
          of ledger.zookeeper.auth, and that they set authProvider.1; if the password's file has \
@@ -30,7 +30,6 @@ pub(super) enum LoginError {
          ledger.zookeeper.tls.certificate, and ssl.clientAuth=need on the servers"
     )]
     CertificateIgnored,
-    #[cfg_attr(not(feature = "kerberos"), expect(dead_code, reason = "only GSSAPI reports it"))]
     #[error(
         "there is no Kerberos ticket for zookeeper/{host}: {reason}; set KRB5_CLIENT_KTNAME to the \
          gateway's keytab, and check that the KDC responds and knows both principals"
@@ -38,7 +37,6 @@ pub(super) enum LoginError {
     NoTicket { host: String, reason: String },
     #[error("the request for a Kerberos ticket hangs; check that the KDC and DNS respond")]
     TicketOverdue,
-    #[cfg_attr(feature = "kerberos", expect(dead_code, reason = "this build has Kerberos"))]
     #[error("this program was built without Kerberos; build it with `--features kerberos`")]
     NoKerberos,
     #[error(
