@@ -31,6 +31,8 @@ struct Cursor {
     after: Option<(i64, Vec<u8>)>,
     /// Those of the responses so far, because other gateways can have other routes.
     retentions: BTreeSet<Duration>,
+    /// Whether the first pass has ended, and the ranges are those that were stamped during it.
+    is_again: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,9 +46,7 @@ struct Ranks {
 const MAX_RETENTIONS: usize = 256;
 
 pub(super) async fn newest_first(core: Arc<Core>, query: Query) -> Result<Page, ListError> {
-    let text = query.after.as_deref();
-    let again = text.and_then(|text| text.strip_prefix(Page::AGAIN));
-    let mut cursor = match again.or(text) {
+    let mut cursor = match query.after.as_deref() {
         Some(text) => serde_json::from_str(text).map_err(|_| ListError::Cursor)?,
         None => Cursor::first(&core),
     };
@@ -73,14 +73,12 @@ pub(super) async fn newest_first(core: Arc<Core>, query: Query) -> Result<Page, 
             cursor.retentions.extend(entry.expires_at.map(|at| at.since(entry.since)));
         }
     }
-    let mut is_again = again.is_some();
-    if cursor.ranges.is_empty() && !is_again {
-        (cursor.ranges, is_again) = (cursor.stamped_since(&core), true);
+    page.is_repeated = cursor.is_again;
+    if cursor.ranges.is_empty() && !cursor.is_again {
+        (cursor.ranges, cursor.is_again) = (cursor.stamped_since(&core), true);
     }
-    page.next = (!cursor.ranges.is_empty()).then(|| {
-        let text = serde_json::to_string(&cursor).expect("a cursor has only numbers");
-        if is_again { format!("{}{text}", Page::AGAIN) } else { text }
-    });
+    page.next = (!cursor.ranges.is_empty())
+        .then(|| serde_json::to_string(&cursor).expect("a cursor has no maps"));
     Ok(page)
 }
 
@@ -92,7 +90,7 @@ impl Cursor {
         let responses = Ranks { from: 1, to: i64::MAX, descending: true };
         let intents = Ranks { from: -i64::MAX, to: 0, descending: false };
         let (began_at, ranges) = (core.time.earliest(), vec![responses, intents]);
-        Self { began_at, ranges, after: None, retentions: BTreeSet::new() }
+        Self { began_at, ranges, after: None, retentions: BTreeSet::new(), is_again: false }
     }
 
     /// The ranges of the keys that were stamped during the search.

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Record};
 use oncegate_ledger::{
-    Begin, Ended, Operator, Page, Query,
+    Begin, Ended, Operator, Query,
     lifecycle::{expiry::UnknownRetention, late::Term},
     suite::requests::{COMPLETED, answer, executing, request},
 };
@@ -26,10 +26,10 @@ async fn pay(gateway: &Gateway, key: u8, retention: Duration) -> Arc<Record> {
 async fn search(gateway: &Gateway, meanwhile: impl Future<Output = ()>) -> [Vec<u8>; 2] {
     let (mut keys, mut after, mut meanwhile) = ([vec![], vec![]], None::<String>, Some(meanwhile));
     loop {
-        let is_again = after.as_ref().is_some_and(|it| it.starts_with(Page::AGAIN));
         let page =
             gateway.shared.scan(Query { limit: 2, after, ..Query::default() }).await.unwrap();
-        keys[usize::from(is_again)].extend(page.entries.iter().map(|it| it.key.as_bytes()[0]));
+        keys[usize::from(page.is_repeated)]
+            .extend(page.entries.iter().map(|it| it.key.as_bytes()[0]));
         if let Some(meanwhile) = meanwhile.take() {
             meanwhile.await;
             sleep(SECOND).await;

@@ -169,16 +169,15 @@ impl<'a> Search<'a> {
         let (api, searches) = (self.api, self.searches);
         let read =
             |after| api.operator.scan(Query { state, limit: PAGE, after, ..Query::default() });
-        let (mut page, mut is_again) = (read(None).await?, false);
+        let mut page = read(None).await?;
         for _ in 1..max_pages {
             let Some(after) = page.next.take() else { break };
-            let counts = !std::mem::replace(&mut is_again, after.starts_with(Page::AGAIN));
-            let both = async { join!(read(Some(after)), self.compare(page, counts)) };
+            let both = async { join!(read(Some(after)), self.compare(page)) };
             let (next, compared) = searches.pace.turn(&*api.directory, both).await;
             self.send(compared?).await?;
             page = next?;
         }
-        let matches = self.compare(page, !is_again).await?;
+        let matches = self.compare(page).await?;
         self.send(matches).await
     }
 
@@ -191,25 +190,25 @@ impl<'a> Search<'a> {
         }
         // The scan reads these keys again, and reports errors.
         let entries = reads.join_all().await.into_iter().flatten().flatten().collect();
-        let matches = self.compare(Page { entries, ..Page::default() }, true).await?;
+        let matches = self.compare(Page { entries, ..Page::default() }).await?;
         self.send(matches).await
     }
 
     /// Returns the matches of a page. Decrypts on another thread, because this runtime also sends the
     /// ledger's heartbeats. A page that repeats keys doesn't count.
-    async fn compare(&mut self, page: Page, counts: bool) -> Result<Hits, JoinError> {
-        let Page { entries, unreadable, .. } = page;
+    async fn compare(&mut self, page: Page) -> Result<Hits, JoinError> {
+        let Page { entries, unreadable, is_repeated, .. } = page;
         if !self.executing.is_empty() {
             for entry in &entries {
                 self.executing.remove(&entry.key);
             }
         }
         let (criteria, mut unseen) = (Arc::clone(&self.criteria), std::mem::take(&mut self.unseen));
-        if counts {
+        if !is_repeated {
             self.read += (entries.len() + unreadable.len()) as u64;
         }
         // Otherwise a key that only such a page has could not make the search incomplete.
-        let counts = counts || unseen.is_empty();
+        let counts = !is_repeated || unseen.is_empty();
         unseen.count_unreadable(if counts { unreadable.len() } else { 0 });
         let comparing = spawn_blocking(move || {
             let mut matches = Vec::new();
