@@ -156,6 +156,7 @@ fn request(number: u64) -> Begin {
             trace: None,
         },
         client_request: None,
+        annex: None,
         retention: Retention {
             completed: Duration::from_hours(24),
             unknown: Some(Duration::from_hours(7 * 24)),

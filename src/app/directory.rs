@@ -124,7 +124,7 @@ impl admin::Directory for Directory {
     fn references(&self, entry: &Entry) -> Vec<(String, String)> {
         let annex = entry.annex();
         let forwarded = annex.replaced.map(|it| (FORWARDED_KEY.to_owned(), it.uuid.to_string()));
-        let bytes = annex.references.and_then(|stored| self.open(&entry.key, &stored));
+        let bytes = annex.references.as_ref().and_then(|stored| self.open(&entry.key, stored));
         let references = References(bytes.unwrap_or_default());
         let own = references.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         forwarded.into_iter().chain(own).collect()

@@ -20,7 +20,7 @@ pub struct Replacement {
 
 impl Replacement {
     pub(super) fn of(intent: &Intent) -> Option<Arc<Self>> {
-        let key = intent.replaced_key()?;
+        let key = intent.annex.as_ref()?.replaced?;
         let covers_all_attempts = key.attempts == intent.attempt;
         Some(Arc::new(Self { uuid: key.uuid, covers_all_attempts, is_declined: false.into() }))
     }

@@ -42,7 +42,8 @@ impl Api {
             for entry in &page.entries {
                 if let Some(Ok(_)) = self.directory.resent_until(entry) {
                     // Retries that keep failing must not hide an old key.
-                    let first = entry.annex().resend.map_or(entry.since, |mark| mark.since);
+                    let first =
+                        entry.annex().resend.as_ref().map_or(entry.since, |mark| mark.since);
                     census.longest_wait =
                         census.longest_wait.max(Clock::system().wall().since(first));
                     census.awaiting_retry += 1;

@@ -72,8 +72,8 @@ struct RequestView<'a> {
     key: Option<String>,
     #[serde(skip_serializing_if = "Not::not")]
     keyless: bool,
-    method: Option<Box<str>>,
-    path: Option<Box<str>>,
+    method: Option<&'a str>,
+    path: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -257,13 +257,12 @@ fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
     };
     let headers: Vec<&str> =
         fingerprint.recipe.headers.iter().map(http::HeaderName::as_str).collect();
-    let line = request.as_ref().and_then(|request| request.line());
-    let (method, path) = request.as_ref().and_then(|request| request.target()).unzip();
+    let (method, path) = entry.target().unzip();
     RequestView {
         compared_body: body,
         compared_headers: headers,
         fingerprint: hex::encode(fingerprint.digest),
-        key: line.and_then(|(.., key)| directory.client_key(id, key)),
+        key: request.as_ref().and_then(|request| directory.client_key(id, &request.key)),
         keyless: id.is_keyless(),
         method,
         path,

@@ -113,14 +113,14 @@ impl ProbedRoute {
 
     /// The key of `entry` as its client sent it.
     pub(super) fn stored_key(&self, entry: &Entry, secret: Option<&Secret>) -> Option<Vec<u8>> {
-        let (_, _, stored) = entry.request.as_ref()?.line()?;
+        let stored = &entry.request.as_ref()?.key;
         self.settings.all_ids(secret).find_map(|rules| stored.open(&entry.key, rules.secret))
     }
 
     /// The reference of `entry` that the rule searches by. `None` if it searches by the key, or if the
     /// request lacked the reference.
     pub(super) fn reference(&self, entry: &Entry, secret: Option<&Secret>) -> Option<String> {
-        let (name, stored) = (self.rule.target.reference()?, entry.annex().references?);
+        let (name, stored) = (self.rule.target.reference()?, entry.annex().references.as_ref()?);
         let bytes = self
             .settings
             .all_ids(secret)
@@ -161,12 +161,12 @@ impl ProbedRoute {
 
     /// The kind of request that `entry` is, if its value has this `shape`.
     pub(super) fn kind(&self, entry: &Entry, shape: Shape) -> Option<Kind> {
-        let (method, path, _) = entry.request.as_ref()?.line()?;
-        Some(self.release()?.kind(method, path, shape, self.places(entry)?))
+        let request = entry.request.as_ref()?;
+        Some(self.release()?.kind(&request.method, &request.path, shape, self.places(entry)?))
     }
 
     pub(super) fn places(&self, entry: &Entry) -> Option<Places> {
-        self.release()?.places(&entry.annex())
+        self.release()?.places(entry.annex())
     }
 
     /// Returns a test of whether a control's scope is that of the key's caller.

@@ -71,8 +71,8 @@ impl Routes {
         caller: Option<&HeaderMap>,
         secret: Option<&Secret>,
     ) -> Option<Arc<ProbedRoute>> {
-        let (method, path, _) = entry.request.as_ref()?.line()?;
-        let (method, path) = (method.parse().ok()?, path::decoded(path));
+        let request = entry.request.as_ref()?;
+        let (method, path) = (request.method.parse().ok()?, path::decoded(&request.path));
         let takes = |route: &Route| {
             route.matching.as_ref().is_some_and(|it| it.matches_on_any_host(&method, &path))
         };

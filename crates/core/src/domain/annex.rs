@@ -1,9 +1,13 @@
 //! What an intent stores about resends, its references and the probe's findings.
 //!
-//! The public [`Intent`](super::Intent) can't get more fields. So the annex follows the stored path in
-//! place of a query, which that path never has. Its text is a stored format.
+//! Its text is a stored format. A kept name and the references of a 5xx have parts of it, too.
 
-use std::{borrow::Cow, time::Duration};
+use std::{
+    borrow::Cow,
+    fmt::{self, Write},
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 
@@ -24,9 +28,11 @@ pub struct Annex {
     pub is_client_key: bool,
     /// Set with `store_key: always`.
     pub keeps_name: bool,
-    /// The method and the path of a request that keeps its name, but has no key. Every release probes an
-    /// intent that has them in their usual place.
+    /// The method and the path of a request that keeps its name, but has no key. With a
+    /// [`ClientRequest`](super::ClientRequest), it would be probed.
     pub target: Option<(Box<str>, Box<str>)>,
+    /// The stored text, if it has parts that are damaged or from a newer release. A rewrite keeps those.
+    pub original: Option<Box<str>>,
 }
 
 /// Whether the API has ever shown the probe an operation for a key.
@@ -37,10 +43,8 @@ pub enum Sighting {
     Seen,
 }
 
-pub(super) const LIMIT: &str = "&limit=";
-pub(super) const UUID: &str = "uuid=";
-pub(super) const CLIENT_KEY: &str = "client=1";
-const KEEPS_NAME: &str = "keep=1";
+/// Room for the text of most annexes.
+const USUAL_BYTES: usize = 160;
 
 /// A longer path is cut off.
 const MAX_PATH_BYTES: usize = 1024;
@@ -48,6 +52,24 @@ const MAX_PATH_BYTES: usize = 1024;
 // === impl Annex ===
 
 impl Annex {
+    /// Most requests have no annex, and then each part is absent.
+    pub fn or_empty(annex: Option<&Self>) -> &Self {
+        static EMPTY: LazyLock<Annex> = LazyLock::new(Annex::default);
+        annex.unwrap_or_else(|| &EMPTY)
+    }
+
+    /// `None` if there is nothing to store.
+    pub fn shared(self) -> Option<Arc<Self>> {
+        (self != Self::default()).then(|| Arc::new(self))
+    }
+
+    /// Reads an annex that may be written again.
+    pub fn from_text(text: &str) -> Self {
+        let annex = Self::read(text);
+        Self { original: (annex.known_text() != text).then(|| text.into()), ..annex }
+    }
+
+    /// Reads only the parts that this release knows.
     pub(super) fn read(text: &str) -> Self {
         let mut annex = Self::default();
         let (mut limit, mut method, mut path) = (None, None, None);
@@ -76,69 +98,99 @@ impl Annex {
         annex
     }
 
-    /// The parts of the text that a completed key keeps, without decoding them. `None` unless it keeps
-    /// its name.
-    pub(super) fn lasting_parts(text: &str) -> Option<impl Iterator<Item = &str>> {
+    /// The parts of the text that a completed key keeps with its name.
+    pub(super) fn lasting_parts(text: &str) -> impl Iterator<Item = &str> {
         const LASTING: [&str; 6] = ["keep=", "method=", "path=", "uuid=", "references=", "sealed="];
         let is_lasting = |part: &&str| LASTING.iter().any(|name| part.starts_with(name));
-        text.contains(KEEPS_NAME).then(|| text.split('&').filter(is_lasting))
+        text.split('&').filter(is_lasting)
     }
 
     /// Empty if there is nothing to store.
-    pub(super) fn text(&self) -> String {
-        let mut parts: Vec<Cow<'_, str>> = Vec::new();
+    pub fn text(&self) -> String {
+        let known = self.known_text();
+        let Some(original) = &self.original else { return known };
+        let known_before = Self::read(original).known_text();
+        if known == known_before {
+            return original.to_string();
+        }
+        let name = |part| read_part(part).0;
+        let names: Vec<_> = known.split('&').chain(known_before.split('&')).map(name).collect();
+        let others = original.split('&').filter(|part| !names.contains(&name(part)));
+        // Of two parts that contradict each other, the later one counts.
+        others.chain([&*known]).collect::<Vec<_>>().join("&")
+    }
+
+    fn known_text(&self) -> String {
+        let mut text = String::with_capacity(USUAL_BYTES);
         if let Some(ResendMark { since, length, forwarded, limit }) = &self.resend {
             let (since, length) = (since.as_millis(), length.as_millis());
-            parts.push(match forwarded {
-                Forwarded::Receipt => format!("receipt={since}-{length}").into(),
+            match forwarded {
+                Forwarded::Receipt => add(&mut text, format_args!("receipt={since}-{length}")),
                 Forwarded::Key { to, form } => {
-                    let to: String = form_urlencoded::byte_serialize(to.as_bytes()).collect();
-                    format!("resend={since}-{length}.{}.{to}", form.word()).into()
+                    add(&mut text, format_args!("resend={since}-{length}.{}.", form.word()));
+                    text.extend(form_urlencoded::byte_serialize(to.as_bytes()));
                 }
-            });
-            parts.extend(limit.map(|it| format!("limit={}-{}", it.max, it.unsent).into()));
+            }
+            if let Some(AttemptLimit { max, unsent }) = limit {
+                add(&mut text, format_args!("limit={max}-{unsent}"));
+            }
         }
-        parts.extend(self.replaced.map(|it| format!("uuid={}.{}", it.uuid, it.attempts).into()));
+        if let Some(ReplacedKey { uuid, attempts }) = self.replaced {
+            add(&mut text, format_args!("uuid={uuid}.{attempts}"));
+        }
         match &self.sighting {
             Some(Sighting::Unseen(source)) => {
-                let encoded = form_urlencoded::byte_serialize(source.as_bytes());
-                parts.push(["unseen="].into_iter().chain(encoded).collect::<String>().into());
+                next_part(&mut text).push_str("unseen=");
+                text.extend(form_urlencoded::byte_serialize(source.as_bytes()));
             }
-            Some(Sighting::Seen) => parts.push("seen=1".into()),
+            Some(Sighting::Seen) => next_part(&mut text).push_str("seen=1"),
             None => {}
         }
-        parts.extend(self.is_client_key.then(|| CLIENT_KEY.into()));
-        parts.extend(self.keeps_name.then(|| KEEPS_NAME.into()));
+        if self.is_client_key {
+            next_part(&mut text).push_str("client=1");
+        }
+        if self.keeps_name {
+            next_part(&mut text).push_str("keep=1");
+        }
         if let Some((method, path)) = &self.target {
-            let mut text = String::new();
-            write_target(method, path, &mut text);
-            parts.push(text.into());
+            write_target(method, path, next_part(&mut text));
         }
         if let Some(references) = &self.references {
-            let mut text = String::new();
-            write_stored(references, ("references=", "sealed="), &mut text);
-            parts.push(text.into());
+            write_stored(references, ("references=", "sealed="), next_part(&mut text));
         }
-        parts.join("&")
+        text
     }
 
     /// The annex of an attempt that follows an unknown one with the `earlier` annex.
-    pub fn after(self, earlier: Self, resend: Option<ResendMark>) -> Self {
+    pub fn after(&self, earlier: &Self, resend: Option<ResendMark>) -> Self {
         Self {
             resend,
             replaced: earlier.replaced.map(ReplacedKey::next),
-            sighting: earlier.sighting,
+            sighting: earlier.sighting.clone(),
             // An operator looks for the request that may have run.
-            references: earlier.references.or(self.references),
+            references: earlier.references.as_ref().or(self.references.as_ref()).cloned(),
             is_client_key: earlier.is_client_key,
             keeps_name: self.keeps_name,
-            target: self.target,
+            target: self.target.clone(),
+            // A newer release's mark would claim something about this attempt, and could let the key run again.
+            original: None,
         }
     }
 }
 
+fn add(text: &mut String, part: fmt::Arguments<'_>) {
+    next_part(text).write_fmt(part).expect("a string takes all");
+}
+
+fn next_part(text: &mut String) -> &mut String {
+    if !text.is_empty() {
+        text.push('&');
+    }
+    text
+}
+
 /// The name and the value of a part. Most parts have no escapes, and are read without a copy.
-pub(super) fn read_part(part: &str) -> (Cow<'_, str>, Cow<'_, str>) {
+fn read_part(part: &str) -> (Cow<'_, str>, Cow<'_, str>) {
     if part.contains('%') || part.contains('+') {
         return form_urlencoded::parse(part.as_bytes()).next().unwrap_or_default();
     }
@@ -238,5 +290,17 @@ mod tests {
         }
         assert_eq!(Annex::read("receipt=1&sealed=AA&references=*&new=1"), Annex::default());
         assert_eq!(Annex::read("resend=1-2.uuid-7.api&limit=5-0"), Annex::default());
+    }
+
+    #[test]
+    fn a_change_keeps_the_parts_that_cannot_be_read_and_a_new_attempt_drops_them() {
+        let others = "resend=1-2.uuid-7.api&limit=5-0&new=a%2f&references=*";
+        let stored = Annex::from_text(&format!("unseen=&{others}"));
+        assert_eq!((&stored.resend, &stored.references), (&None, &None));
+
+        let seen = Annex { sighting: Some(Sighting::Seen), ..stored };
+
+        assert_eq!(seen.text(), format!("{others}&seen=1"));
+        assert_eq!(Annex::default().after(&seen, None).text(), "seen=1");
     }
 }

@@ -19,7 +19,7 @@ mod wire;
 use bytes::Bytes;
 use http::HeaderValue;
 use oncegate_core::domain::{
-    BodyPlace, Fingerprint, Intent, KeyId, Note, Outline, Record, Timestamp, TracePoint,
+    Annex, BodyPlace, Fingerprint, Intent, KeyId, Note, Outline, Record, Timestamp, TracePoint,
 };
 
 use self::readable::Summary;
@@ -87,7 +87,7 @@ const WITH_REQUEST: u8 = 8;
 /// The response is encrypted.
 const SEALED: u8 = 16;
 
-/// The value has an [`Annex`](oncegate_core::domain::Annex).
+/// The value has an [`Annex`].
 const ANNEX: u8 = 32;
 
 /// Bytes that most values need at most.
@@ -113,8 +113,9 @@ impl Codec {
     ) -> Vec<u8> {
         let summary = self.has_summary.then(|| readable::of_intent(intent, ended_at));
         let preamble = (None, false, intent.fingerprint.outline, intent.origin.trace);
-        let has_annex = intent.request.as_ref().is_some_and(|request| request.has_annex());
-        encode(summary.as_ref(), &wire::Value::of_intent(intent, ended_at), preamble, has_annex)
+        let annex = intent.annex.as_deref().map(Annex::text).unwrap_or_default();
+        let value = wire::Value::of_intent(intent, &annex, ended_at);
+        encode(summary.as_ref(), &value, preamble, !annex.is_empty())
     }
 
     pub fn encode_record(&self, _key: &KeyId, record: &Record) -> Vec<u8> {

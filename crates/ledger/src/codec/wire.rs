@@ -128,7 +128,11 @@ enum Cause {
 // === impl Value ===
 
 impl<'a> Value<'a> {
-    pub(super) fn of_intent(intent: &'a domain::Intent, ended_at: Option<Timestamp>) -> Self {
+    pub(super) fn of_intent(
+        intent: &'a domain::Intent,
+        annex: &str,
+        ended_at: Option<Timestamp>,
+    ) -> Self {
         let value = Intent {
             attempt_id: intent.attempt_id,
             attempt: intent.attempt,
@@ -142,10 +146,8 @@ impl<'a> Value<'a> {
             ended_at: ended_at.map(Timestamp::as_millis),
             cause: intent.cause.map(Cause::of),
         };
-        match (&intent.request, intent.settles_within) {
-            (Some(request), time) => {
-                Self::IntentWithRequest(value, time, ClientRequest::of(request))
-            }
+        match (ClientRequest::of(intent, annex), intent.settles_within) {
+            (Some(request), time) => Self::IntentWithRequest(value, time, request),
             (None, None) => Self::Intent(value),
             (None, Some(time)) => Self::SettlingIntent(value, time),
         }
@@ -231,6 +233,7 @@ impl Intent<'_> {
         request: Option<ClientRequest<'_>>,
     ) -> Result<Stored, DecodeError> {
         let ended_at = self.ended_at.map(Timestamp::from_millis);
+        let (request, annex) = request.map(ClientRequest::into_domain).unwrap_or_default();
         let intent = domain::Intent {
             attempt_id: self.attempt_id,
             attempt: self.attempt,
@@ -240,7 +243,8 @@ impl Intent<'_> {
             retention: Retention { completed: self.completed_for, unknown: self.unknown_for },
             settles_within,
             origin: self.origin.into_domain(),
-            request: request.map(|request| Arc::new(request.into_domain())),
+            request,
+            annex,
             begun_at: Timestamp::from_millis(self.begun_at),
             cause: self.cause.map(Cause::into_domain),
         };

@@ -11,8 +11,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{
-    Annex, AttemptId, Cause, ClientRequest, FencingToken, Fingerprint, Intent, Record, StoredBody,
-    Timestamp,
+    Annex, AttemptId, Cause, FencingToken, Fingerprint, Intent, Record, StoredBody, Timestamp,
 };
 
 use super::state::State;
@@ -38,9 +37,8 @@ pub struct Opening {
     fingerprint: Fingerprint,
     /// Why the outcome of the attempt before this one is unknown.
     pub earlier_cause: Option<Cause>,
-    /// After a takeover, the extra data for the new intent, merged from the earlier intent and this request.
-    /// It replaces the request's own annex.
-    annex: Option<Box<Annex>>,
+    /// After a takeover, it is merged from the earlier intent and this request, and replaces the request's own.
+    annex: Option<Arc<Annex>>,
 }
 
 /// What the ledger contributes to an intent.
@@ -98,8 +96,8 @@ pub fn mismatch(request: &Begin, state: KeyState, stored: &Fingerprint) -> Optio
 }
 
 fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
-    let own = ClientRequest::annex(request.client_request.as_deref());
-    let mut stored = earlier.annex();
+    let own = Annex::or_empty(request.annex.as_deref());
+    let stored = earlier.annex();
     // No takeover is allowed if `forward_key: replace` was switched on or off, or if an alias (the id of
     // another spelling of the request) is involved. The upstream could get another key than before, and would
     // not recognise the retry.
@@ -110,7 +108,7 @@ fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
         return KeyStatus::Closed(Begun::Unknown(earlier));
     }
     let resend = match &own.resend {
-        Some(mark) => match mark.follow(stored.resend.take(), earlier.attempt, earlier.cause) {
+        Some(mark) => match mark.follow(stored.resend.clone(), earlier.attempt, earlier.cause) {
             Ok((next, _)) => Some(next),
             Err(_) => return KeyStatus::Closed(Begun::Unknown(earlier)),
         },
@@ -118,10 +116,10 @@ fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
         None => return KeyStatus::Closed(Begun::Unknown(earlier)),
     };
     KeyStatus::Open(Opening {
+        annex: Some(Arc::new(own.after(stored, resend))),
         attempt: earlier.attempt.saturating_add(1),
         fingerprint: earlier.fingerprint,
         earlier_cause: earlier.cause,
-        annex: Some(Box::new(own.after(stored, resend))),
     })
 }
 
@@ -199,10 +197,8 @@ impl Opening {
             // The call can begin as late as the end of the lease, so the two durations add up.
             settles_within: call_and_lease.map(|(call, lease)| call + lease),
             origin: request.origin.clone(),
-            request: match &self.annex {
-                Some(annex) => ClientRequest::with_annex(request.client_request.as_deref(), annex),
-                None => request.client_request.clone(),
-            },
+            request: request.client_request.clone(),
+            annex: self.annex.as_ref().or(request.annex.as_ref()).cloned(),
             begun_at: stamp.now,
             cause: None,
         };

@@ -54,8 +54,8 @@ pub fn ensure_repeatable(
 /// Marks in an intent that the API has shown the probe an operation for its key. The probe never frees such a
 /// key.
 pub fn sighted(intent: Intent) -> Intent {
-    let annex = Annex { sighting: Some(Sighting::Seen), ..intent.annex() };
-    intent.with_annex(&annex)
+    let annex = Annex { sighting: Some(Sighting::Seen), ..intent.annex().clone() };
+    Intent { annex: annex.shared(), ..intent }
 }
 
 /// Fails unless the probe may free this key, which has been unknown for at least `age`. The key's call must be

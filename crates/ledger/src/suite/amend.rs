@@ -153,7 +153,7 @@ pub async fn only_a_stored_failure_or_an_event_is_released<H: OperatorHarness>()
         }
         assert_eq!(refusal(release(token, true).await), "key-not-completed");
         hold.commit(StoredResponse { status, ..answer("body") }).await.unwrap();
-        let has_annex = operator.show(KEY).await.unwrap().unwrap().annex() == annex;
+        let has_annex = operator.show(KEY).await.unwrap().unwrap().annex() == &annex;
         assert_eq!(has_annex, status.is_server_error());
         assert_eq!(refusal(release(earlier, true).await), "key-changed");
         if is_event {

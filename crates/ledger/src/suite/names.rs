@@ -1,7 +1,7 @@
 //! What a completed key keeps of its request with `store_key: always`.
 
 use http::StatusCode;
-use oncegate_core::domain::{Annex, Cause, ClientRequest, Note, StoredKey, StoredResponse};
+use oncegate_core::domain::{Annex, Cause, Note, StoredKey, StoredResponse};
 
 use super::{
     operator::{OperatorHarness, start},
@@ -15,7 +15,7 @@ pub async fn a_key_keeps_its_name_however_it_is_completed_until_it_is_erased<H: 
     let kept = Annex { keeps_name: true, references, ..Annex::default() };
     let keyless = Annex { target: Some(("POST".into(), "/pay".into())), ..kept.clone() };
     let named = |number| match number {
-        6 => Begin { client_request: ClientRequest::with_annex(None, &keyless), ..request(6) },
+        6 => Begin { client_request: None, ..annexed(6, &keyless) },
         7 => annexed(7, &Annex { keeps_name: false, ..kept.clone() }),
         _ => annexed(number, &kept),
     };
@@ -54,16 +54,20 @@ pub async fn a_key_keeps_its_name_however_it_is_completed_until_it_is_erased<H: 
         }
     }
     for number in 1..=7 {
-        let (key, name) = (request(number).key, named(number).client_request);
+        let Begin { key, client_request, annex, .. } = named(number);
+        let kept = if number == 7 { (None, None) } else { (client_request, annex) };
         let entry = operator.show(key).await.unwrap().unwrap();
-        assert_eq!(entry.request, name.filter(|_| number != 7), "key {number}");
-        assert_eq!(listed.iter().find(|it| it.key == key).unwrap().request, entry.request);
+        assert_eq!((entry.request.clone(), entry.annex.clone()), kept, "key {number}");
+        let in_list = listed.iter().find(|it| it.key == key).unwrap();
+        assert_eq!((&in_list.request, &in_list.annex), (&entry.request, &entry.annex));
         assert!(!entry.notes().has(Note::Name));
         let stored = completed(begin(&ledger, request(number)).await);
         assert_eq!(sealing.open(&key, stored).unwrap().response, response(number));
     }
     for key in [request(1).key, request(2).key] {
-        assert_eq!(operator.erase(key).await.unwrap().request, None);
-        assert_eq!(operator.show(key).await.unwrap().unwrap().request, None);
+        let erased = operator.erase(key).await.unwrap();
+        for entry in [erased, operator.show(key).await.unwrap().unwrap()] {
+            assert_eq!((entry.request, entry.annex), (None, None));
+        }
     }
 }

@@ -44,6 +44,7 @@ pub fn request(key: u8) -> Begin {
             path: "/v1/charges".into(),
             key: StoredKey::Plain([key].into()),
         })),
+        annex: None,
         retention: Retention { completed: COMPLETED, unknown: Some(UNKNOWN) },
         settles_within: None,
         takeover: Takeover::Never,
@@ -67,11 +68,7 @@ pub fn takeover(key: u8, most: u32) -> Begin {
 }
 
 pub(crate) fn annexed(key: u8, annex: &Annex) -> Begin {
-    let plain = request(key);
-    Begin {
-        client_request: ClientRequest::with_annex(plain.client_request.as_deref(), annex),
-        ..plain
-    }
+    Begin { annex: annex.clone().shared(), ..request(key) }
 }
 
 /// A request of a route with `receipts`, which arrives at this time.

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::{
-    Annex, AttemptId, ClientRequest, Clock, FencingToken, KeyId, Sighting, Timestamp,
-};
+use oncegate_core::domain::{Annex, AttemptId, Clock, FencingToken, KeyId, Sighting, Timestamp};
 use oncegate_ledger::{
     codec::Stored,
     lifecycle::{
@@ -73,7 +71,7 @@ fn value(Shape { token, stage, expires_at }: Shape, attempt_id: AttemptId) -> Va
     let mut intent = Opening::first(&request).intent(&request, stamp);
     if stage == Stage::Sighted {
         let annex = Annex { sighting: Some(Sighting::Seen), ..Annex::default() };
-        intent.request = ClientRequest::with_annex(None, &annex);
+        intent.annex = annex.shared();
     }
     let stored = match stage {
         Stage::Held | Stage::Unknown | Stage::Sighted => Stored::Intent { intent, ended_at: None },

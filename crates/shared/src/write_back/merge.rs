@@ -138,7 +138,7 @@ impl Attempt {
     fn of(value: &Value) -> Self {
         match &value.stored {
             Stored::Intent { intent, .. } => {
-                let stage = match (value.holder, intent.annex().sighting) {
+                let stage = match (value.holder, &intent.annex().sighting) {
                     (Some(_), _) => Stage::Held,
                     (None, Some(Sighting::Seen)) => Stage::Sighted,
                     (None, _) => Stage::Unknown,

@@ -3,7 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use oncegate_core::{
-    domain::{Annex, ClientRequest, Fingerprint, Intent, StoredKey},
+    domain::{Annex, ClientRequest, Fingerprint, StoredKey},
     telemetry::{Phase, Transition, trace::Step},
 };
 use oncegate_ledger::{Begin, Begun, Candidates, LedgerError, Side, lifecycle::expiry::GRACE};
@@ -26,7 +26,7 @@ impl Arbiter {
     pub(super) async fn begin_or_inquire(&self, current: &Arc<KeyedCall>) -> (Answered, bool) {
         let ((call, begun), behind_alias) = self.begin_past_alias(current).await;
         let unknown = match &begun {
-            Ok(Begun::Unknown(Intent { request: Some(_), .. })) => Some(call.key),
+            Ok(Begun::Unknown(it)) if it.request.is_some() || it.annex.is_some() => Some(call.key),
             Ok(Begun::Unknown(_)) => behind_alias,
             _ => None,
         };
@@ -125,7 +125,7 @@ fn shutting_down() -> LedgerError {
 fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Begin {
     let link = current.link.as_deref();
     // An alias is never probed or resent, so its intent needs no copy of the request.
-    let is_alias = current.is_alias();
+    let keyed = Some(call).filter(|_| !current.is_alias());
     Begin {
         key: call.key,
         subject: Arc::clone(&call.subject),
@@ -134,7 +134,8 @@ fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Beg
             ..call.fingerprint.clone()
         },
         origin: link.map_or_else(|| call.origin.clone(), |link| link.add_to(&call.origin)),
-        client_request: client_request(call).filter(|_| !is_alias),
+        client_request: keyed.and_then(client_request),
+        annex: keyed.and_then(annex),
         retention: call.policy.retention,
         settles_within: call.policy.settles_within.or(current.pauses_within),
         takeover: call.policy.takeover,
@@ -144,23 +145,20 @@ fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Beg
 }
 
 fn client_request(call: &KeyedCall) -> Option<Arc<ClientRequest>> {
+    Some(Arc::new(ClientRequest::of(&call.subject, call.stored_key.as_ref()?, &call.key)))
+}
+
+/// Completes the annex of a call for its id.
+fn annex(call: &KeyedCall) -> Option<Arc<Annex>> {
     let KeyedCall { key: id, subject, .. } = call;
-    let request = call.stored_key.as_ref().map(|key| ClientRequest::of(subject, key, id));
-    let Some(annex) = &call.annex else { return request.map(Arc::new) };
-    let references = match &annex.references {
-        Some(StoredKey::Plain(bytes)) => Some(StoredKey::new(bytes, id, subject.secret.as_deref())),
-        other => other.clone(),
-    };
-    let target = (annex.keeps_name && request.is_none())
-        .then(|| (subject.method.as_str().into(), subject.path.clone()));
-    let own = Annex {
-        references,
-        target,
-        replaced: annex.replaced,
-        resend: annex.resend.clone(),
-        sighting: annex.sighting.clone(),
-        is_client_key: annex.is_client_key,
-        keeps_name: annex.keeps_name,
-    };
-    ClientRequest::with_annex(request.as_ref(), &own)
+    let mut annex = Arc::clone(call.annex.as_ref()?);
+    if let (Some(StoredKey::Plain(bytes)), Some(secret)) = (&annex.references, &subject.secret) {
+        let sealed = StoredKey::new(bytes, id, Some(secret));
+        Arc::make_mut(&mut annex).references = Some(sealed);
+    }
+    if annex.keeps_name && call.stored_key.is_none() {
+        let target = (subject.method.as_str().into(), subject.path.clone());
+        Arc::make_mut(&mut annex).target = Some(target);
+    }
+    Some(annex)
 }

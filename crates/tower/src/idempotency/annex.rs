@@ -63,9 +63,8 @@ pub(super) async fn annex(
     let references =
         references.filter(|all| !all.0.is_empty()).map(|all| StoredKey::Plain(all.0.into()));
     let keeps_name = settings.keeps_name;
-    let annex =
-        Annex { resend, replaced, sighting, references, is_client_key, keeps_name, target: None };
-    (annex != Annex::default()).then(|| Arc::new(annex))
+    Annex { resend, replaced, sighting, references, is_client_key, keeps_name, ..Annex::default() }
+        .shared()
 }
 
 /// Notes where the API gets the value that the probe searches by. `None` if it doesn't get it.

@@ -193,7 +193,7 @@ impl Protection {
                 Some(Forwarded::Receipt) | None => KeyForm::Bare,
             };
             let retry = Recovery::of(self).resend_mark(clock, form).ok_or(NotResent::Suspended)?;
-            retry.follow(stored, entry.attempt, entry.cause).map(|(_, end)| end)
+            retry.follow(stored.clone(), entry.attempt, entry.cause).map(|(_, end)| end)
         })
     }
 }

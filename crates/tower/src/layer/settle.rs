@@ -198,8 +198,7 @@ impl UnknownKeys {
                 || stored.open(&entry.key, self.rules.previous.as_ref()?.secret.as_deref());
             stored.open(&entry.key, self.secret.as_deref()).or_else(previous)
         };
-        let line = entry.request.as_ref().and_then(|request| request.line());
-        let (method, path) = entry.request.as_ref().and_then(|request| request.target()).unzip();
+        let (method, path) = entry.target().unzip();
         let references =
             References(entry.annex().references.as_ref().and_then(open).unwrap_or_default());
         UnknownKey {
@@ -214,8 +213,10 @@ impl UnknownKeys {
             cause: entry.cause.map(|cause| cause.code().into_owned()),
             method: method.map(Into::into),
             path: path.map(Into::into),
-            key: line
-                .and_then(|(.., key)| open(key))
+            key: entry
+                .request
+                .as_ref()
+                .and_then(|request| open(&request.key))
                 .map(|it| String::from_utf8_lossy(&it).into_owned()),
             references: references
                 .iter()

@@ -167,9 +167,9 @@ impl Release {
 
     /// Checks what the ledger shows of an unknown key. Returns when `release_after` passed for it.
     pub fn due_since(&self, entry: &Entry, now: Timestamp) -> Result<Timestamp, Missing> {
-        match entry.annex().sighting {
+        match &entry.annex().sighting {
             Some(Sighting::Seen) => return Err(Missing::Sighting),
-            Some(Sighting::Unseen(stored)) if self.searched.read(&stored).is_some() => {}
+            Some(Sighting::Unseen(stored)) if self.searched.read(stored).is_some() => {}
             Some(Sighting::Unseen(_)) | None => return Err(Missing::Untracked),
         }
         let mut ended_at = entry.begun_at.map_or(entry.since, |begun| begun.max(entry.since));

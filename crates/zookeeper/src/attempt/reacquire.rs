@@ -133,8 +133,8 @@ async fn write(
         match core.codec.decode(&paths.key, &node.data.into()) {
             Ok(Stored::Intent { intent, ended_at: None }) if ours.contains(&intent.attempt_id) => {
                 // While the lock was free, the probe may have noted here that the API has an operation for
-                // the key. That note is part of `request`, and must not be overwritten.
-                renamed.request = intent.request;
+                // the key. That must not be overwritten.
+                renamed.annex = intent.annex;
                 if intent.attempt_id == renamed.attempt_id {
                     return Ok((renamed, version));
                 }

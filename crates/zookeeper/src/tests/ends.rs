@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{Annex, Cause, ClientRequest, ReplacedKey, StoredBody, StoredResponse};
+use oncegate_core::domain::{Annex, Cause, ReplacedKey, StoredBody, StoredResponse};
 use oncegate_ledger::{
     Begin, DecideError, EndError, Ended, Ledger, Operator,
     suite::{
@@ -68,8 +68,7 @@ async fn a_released_key_leaves_no_node_and_can_begin_again_at_once() {
 async fn a_declined_resend_frees_a_key_whose_attempts_all_had_the_same_uuid() {
     let (_rig, _, ledger) = start().await;
     let annex = Annex { replaced: Some(ReplacedKey::random()), ..Annex::default() };
-    let client_request = ClientRequest::with_annex(request(1).client_request.as_deref(), &annex);
-    let replaced = || Begin { client_request: client_request.clone(), ..takeover(1, 2) };
+    let replaced = || Begin { annex: annex.clone().shared(), ..takeover(1, 2) };
     executing(&ledger, replaced()).await.abandon(Cause::TimedOut).await.unwrap();
     let resend = executing(&ledger, replaced()).await;
 

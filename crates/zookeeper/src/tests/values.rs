@@ -27,6 +27,7 @@ fn intent() -> Intent {
         settles_within: None,
         origin: request.origin,
         request: None,
+        annex: None,
         begun_at: Timestamp::from_millis(5),
         cause: Some(Cause::Status(500)),
     }

@@ -87,11 +87,11 @@ impl Criteria {
 
     pub(super) fn judge(&self, entry: &Entry) -> (Verdict, Option<Hit>) {
         let by_id = self.loose.is_id(entry.key).then_some(Likeness::Id);
-        let Some(request) = &entry.request else {
+        if entry.request.is_none() && entry.annex.is_none() {
             return (Verdict::Nameless, by_id.map(Hit::Near));
-        };
+        }
         let open = |stored| self.directory.client_key(&entry.key, stored);
-        let name = request.line().map(|(.., stored)| open(stored));
+        let name = entry.request.as_ref().map(|request| open(&request.key));
         let fit = name.iter().flatten().find_map(|name| self.fit(name, entry));
         let references = self.directory.references(entry);
         let matched =
@@ -104,13 +104,12 @@ impl Criteria {
                 .iter()
                 .any(|(name, it)| self.loose.resembles(it) && !is_listed_apart(name));
         // The forwarded key is a reference that is never encrypted.
-        let annex = (references.len() <= 1).then(|| entry.annex());
-        let stored = annex.as_ref().and_then(|annex| annex.references.as_ref());
+        let stored = entry.annex().references.as_ref().filter(|_| references.len() <= 1);
         let verdict = match name {
             _ if stored.is_some_and(|stored| open(stored).is_none()) => Verdict::Encrypted,
             Some(None) => Verdict::Encrypted,
             // A request without a key has no name to keep.
-            None if !entry.key.is_keyless() || request.target().is_none() => Verdict::Nameless,
+            None if !entry.key.is_keyless() || entry.target().is_none() => Verdict::Nameless,
             _ if self.directory.lacks_order_reference(entry, &references) => Verdict::Orderless,
             Some(Some(_)) | None => Verdict::Clear,
         };

@@ -91,9 +91,9 @@ impl Unseen {
 
 /// `None` if the ledger lacks the method and the path of the key.
 fn example(entry: &Entry) -> Option<String> {
-    let (method, path) = entry.request.as_ref()?.target()?;
+    let (method, path) = entry.target()?;
     let path = if path.len() < MAX_STORED_PATH_BYTES { path.into() } else { format!("{path}…") };
-    let (method, path) = (escaped(&logged_method(&method)), escaped(&logged_path(&path)));
+    let (method, path) = (escaped(&logged_method(method)), escaped(&logged_path(&path)));
     Some(format!("For example, `{method} {path}` on {} has none.", entry.origin.route))
 }
 

@@ -210,6 +210,7 @@ impl Harness {
                 path: "/v1/charges".into(),
                 key: StoredKey::Plain((*b"order-1").into()),
             })),
+            annex: None,
             retention: Retention {
                 completed: Duration::from_hours(24),
                 unknown: Some(Duration::from_hours(48)),

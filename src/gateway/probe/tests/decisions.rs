@@ -129,6 +129,7 @@ fn intent(key: &HeaderValue) -> Intent {
             path: "/v1/charges".into(),
             key: StoredKey::Plain(key.as_bytes().into()),
         })),
+        annex: None,
         begun_at: Timestamp::from_millis(0),
         cause: None,
     }

@@ -138,7 +138,7 @@ fn client_request() -> impl Strategy<Value = Arc<ClientRequest>> {
             Some(salt) => StoredKey::Sealed { salt, bytes },
         }
     });
-    ("[A-Z]{1,9}", "/.{0,9}", key).prop_map(|(method, path, key)| {
+    ("[A-Z]{1,9}", "/[^?]{0,9}", key).prop_map(|(method, path, key)| {
         Arc::new(ClientRequest { method: method.into(), path: path.into(), key })
     })
 }
@@ -163,6 +163,7 @@ fn intent() -> impl Strategy<Value = Stored> {
                 settles_within,
                 origin,
                 request,
+                annex: None,
                 begun_at: Timestamp::from_millis(begun_at),
                 cause,
             };
@@ -217,15 +218,10 @@ proptest! {
                 response.reason.is_some() || matches!(response.body, StoredBody::Apart(_))
             }
         };
-        let has_annex = match &stored {
-            Stored::Intent { intent, .. } => intent.request.as_ref().map(|it| it.has_annex()),
-            Stored::Completed(_) => None,
-        };
-        let first = match has_annex {
-            Some(true) => 41,
-            Some(false) => 9,
-            None if is_extended => 5,
-            None => 1,
+        let first = match &stored {
+            Stored::Intent { intent, .. } if intent.request.is_some() => 9,
+            Stored::Intent { .. } | Stored::Completed(_) if is_extended => 5,
+            Stored::Intent { .. } | Stored::Completed(_) => 1,
         };
         stored.origin_mut().trace = None;
         stored.fingerprint_mut().outline = None;
@@ -296,7 +292,7 @@ proptest! {
     fn an_annex_needs_a_version_above_32(stored in intent(), status in 200_u16..600) {
         let Stored::Intent { intent, ended_at } = stored else { panic!("an intent") };
         let references = Some(StoredKey::Plain([1, b'a', 1, b'7'].into()));
-        let intent = intent.with_annex(&Annex { references, ..Annex::default() });
+        let intent = Intent { annex: Annex { references, ..Annex::default() }.shared(), ..intent };
         let (status, body) = (StatusCode::from_u16(status).unwrap(), StoredBody::Dropped);
         let response = StoredResponse { status, reason: None, headers: HeaderMap::new(), body };
         let record = intent.clone().complete(response, Timestamp::from_millis(5));

@@ -31,6 +31,7 @@ pub(super) fn first_intent(begin: Begin) -> Intent {
         settles_within: begin.settles_within,
         origin: begin.origin,
         request: begin.client_request,
+        annex: begin.annex,
         begun_at: START,
         cause: None,
     }

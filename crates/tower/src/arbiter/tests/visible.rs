@@ -98,8 +98,8 @@ async fn the_path_of_a_request_without_a_stored_key_is_stored_only_if_its_route_
         send(&world, &lost, Execution::Interrupted).await;
 
         let entry = world.ledger.show(lost.key).await.unwrap().unwrap();
-        let expected = keeps_name.then(|| ("POST".into(), "/v1/charges".into()));
-        assert_eq!(entry.request.unwrap().target(), expected);
+        let expected = keeps_name.then_some(("POST", "/v1/charges"));
+        assert_eq!(entry.target(), expected);
     }
 }
 

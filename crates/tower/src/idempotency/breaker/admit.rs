@@ -55,9 +55,10 @@ async fn limited_resend(call: &KeyedCall, route: &KeyedRoute) -> Option<Applican
         return None;
     }
     let end = route.settings.resent_until(&entry, arbiter.clock())?.ok()?;
+    let mark = entry.annex().resend.as_ref()?;
     Some(Applicant::Resend {
         time_left: end.since(arbiter.clock().wall()),
-        is_last_attempt: !entry.annex().resend?.has_attempts_after(entry.attempt.saturating_add(1)),
+        is_last_attempt: !mark.has_attempts_after(entry.attempt.saturating_add(1)),
     })
 }
 

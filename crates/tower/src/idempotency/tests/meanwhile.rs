@@ -64,6 +64,7 @@ fn with_lease(checks: u32) -> (World, Arc<Checks>) {
             settles_within: begin.settles_within,
             origin: begin.origin,
             request: begin.client_request,
+            annex: begin.annex,
             begun_at: START,
             cause: None,
         };

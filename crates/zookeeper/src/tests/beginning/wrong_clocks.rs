@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::{Annex, AttemptLimit, Cause, ClientRequest, Forwarded, ResendMark};
+use oncegate_core::domain::{Annex, AttemptLimit, Cause, Forwarded, ResendMark};
 use oncegate_ledger::{
     Begin, Begun, Ledger as _,
     suite::requests::{UNKNOWN, begin, executing, owner, request, takeover, unknown},
@@ -49,11 +49,10 @@ async fn the_time_for_resends_starts_by_the_clock_that_is_behind() {
     let limit = Some(AttemptLimit { max: 3, unsent: 0 });
     let mark = ResendMark { since, length: UNKNOWN, forwarded: Forwarded::Receipt, limit };
     let annex = Annex { resend: Some(mark), ..Annex::default() };
-    let client_request = ClientRequest::with_annex(request(1).client_request.as_deref(), &annex);
 
-    let hold = executing(&ledger, Begin { client_request, ..request(1) }).await;
+    let hold = executing(&ledger, Begin { annex: annex.shared(), ..request(1) }).await;
     hold.abandon(Cause::TimedOut).await.unwrap();
 
-    let stored = unknown(begin(&ledger, request(1)).await).annex().resend.unwrap();
+    let stored = unknown(begin(&ledger, request(1)).await).annex().resend.clone().unwrap();
     assert!(stored.since <= since.before(Duration::from_secs(44)), "{stored:?}");
 }

@@ -58,7 +58,7 @@ pub(super) fn intent(
     request: Option<ClientRequest>,
     annex: Annex,
 ) -> Intent {
-    let intent = Intent {
+    Intent {
         attempt_id,
         attempt: 1,
         token: FencingToken::new(1),
@@ -68,10 +68,10 @@ pub(super) fn intent(
         settles_within: None,
         origin,
         request: request.map(Arc::new),
+        annex: annex.shared(),
         begun_at: Timestamp::from_millis(0),
         cause: None,
-    };
-    intent.with_annex(&{ annex })
+    }
 }
 
 /// Adds the notes in the same order as the gateway.
