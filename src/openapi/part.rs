@@ -117,9 +117,8 @@ impl Part {
             Ok(part) => Ok(part),
             // Its advice is about configuration files.
             Err(Broken { cause: Cause::Empty, .. }) => Ok(Self::Missing),
-            Err(Broken { span, wrong, right, .. }) => {
-                // The reader names YAML in each error about its syntax.
-                let advice = if wrong.contains("YAML") { LENIENT } else { "" };
+            Err(Broken { cause, span, wrong, right }) => {
+                let advice = if cause == Cause::Other { "" } else { LENIENT };
                 Err(format!("{}:{}: {wrong}; {right}{advice}", span.start.line, span.start.column))
             }
         }

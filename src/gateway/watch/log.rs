@@ -48,9 +48,6 @@ struct Details<'a> {
     differs: Option<&'a str>,
 }
 
-/// The production checklist has a command that finds the messages with these words.
-const REFUSED: &str = "would have refused";
-
 // === impl Logged ===
 
 impl<'a> Logged<'a> {
@@ -67,7 +64,7 @@ impl<'a> Logged<'a> {
     pub(super) fn log(&self, watched: &Watched, finding: Finding<'_>) {
         let (message, Details { key, kind, reason, differs }) = finding.describe();
         // A path can contain personal data, so it is only logged where somebody must find a client.
-        let is_refused = message.contains(REFUSED);
+        let is_refused = finding.is_refusal();
         let method = is_refused.then(|| logged_method(self.method.as_str()));
         let path = is_refused.then(|| logged_path(self.path));
         // Only the digest, because the text of a claim is a reference.
@@ -91,6 +88,11 @@ impl<'a> Logged<'a> {
 // === impl Finding ===
 
 impl<'a> Finding<'a> {
+    fn is_refusal(self) -> bool {
+        !matches!(self, Self::Duplicate { .. } | Self::Equal { .. })
+    }
+
+    /// The production checklist has a command that finds each refusal by the words "would have refused".
     fn describe(self) -> (&'static str, Details<'a>) {
         let none = Details::default();
         match self {

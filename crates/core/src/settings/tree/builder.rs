@@ -101,7 +101,7 @@ impl<'input> Builder<'input> {
             | Event::SequenceEnd
             | Event::MappingEnd => {
                 return Err(Broken {
-                    cause: Cause::Other,
+                    cause: Cause::Syntax,
                     span,
                     wrong: "not YAML: a value is missing".to_owned(),
                     right: "look at the indentation and the brackets before this place",
@@ -214,7 +214,7 @@ fn stray_character(text: &str, line: usize) -> Option<Broken> {
             (at, "a no-break space is not a space in YAML", "type a plain space")
         };
         Some(Broken {
-            cause: Cause::Other,
+            cause: Cause::Syntax,
             span: Span::at(Place { line, column: at + 1 }),
             wrong: wrong.to_owned(),
             right,
@@ -251,7 +251,7 @@ impl From<ScanError> for Broken {
         // The parser reports this only as text.
         let is_escape = error.info().contains("Unicode character escape");
         Self {
-            cause: if is_escape { Cause::UnicodeEscape } else { Cause::Other },
+            cause: if is_escape { Cause::UnicodeEscape } else { Cause::Syntax },
             span: Span::at(error.marker().into()),
             wrong: format!("not YAML: {}", error.info()),
             right: "look at the indentation, quotes and brackets here and just before, and for a \

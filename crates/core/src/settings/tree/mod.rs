@@ -69,13 +69,15 @@ pub struct Broken {
     pub right: &'static str,
 }
 
-/// The errors that some readers can get past.
+/// The errors that some readers can get past, or have their own advice for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The text has no document.
     Empty,
     /// An escape names no character, like one half of a surrogate pair.
     UnicodeEscape,
+    /// The text breaks another rule of YAML's syntax.
+    Syntax,
     Other,
 }
 

@@ -35,7 +35,7 @@ pub(super) fn unusual_space(text: &str, line: usize) -> Option<Broken> {
     } else {
         (format!("the invisible character U+{number:04X} is text in YAML"), "delete it")
     };
-    Some(Broken { cause: Cause::Other, span: Span::at(Place { line, column }), wrong, right })
+    Some(Broken { cause: Cause::Syntax, span: Span::at(Place { line, column }), wrong, right })
 }
 
 fn is_unusual(character: char) -> bool {
