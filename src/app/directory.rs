@@ -3,8 +3,8 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{
-    AcceptedKeys, Caller, ClaimValues, Clock, IdempotencyKey, KeyId, NotResent, ReferenceSource,
-    References, StoredKey, Timestamp,
+    AcceptedKeys, Caller, Clock, IdempotencyKey, KeyId, NotResent, ReferenceSource, References,
+    StoredKey, Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
@@ -47,7 +47,7 @@ pub(crate) fn id_of_key(config: &Config, name: &KeyName) -> Result<KeyId, NameEr
     let rules = route.idempotency.as_ref().ok_or(NameError::NotKeyed)?;
     let key = rules.written_key(&name.key)?;
     let caller = Caller { headers: &name.scope, certificate: Some(&name.certificate) };
-    let scope = rules.scope.identify(caller, &ClaimValues::of_operator(&name.scope))?;
+    let scope = rules.scope.identify(caller, &name.claims)?;
     Ok(rules.current_ids(config.key_secret.as_ref()).id(&scope, &key))
 }
 
@@ -77,6 +77,15 @@ impl Directory {
         stored.open(id, config.key_secret.as_ref()).or_else(previous)
     }
 
+    /// The name without the white space around its key, if that is an order and has some.
+    fn trimmed_order(&self, name: &KeyName) -> Option<KeyName> {
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|route| route.name == name.route)?;
+        let key = IdempotencyKey::from_written(name.key.as_bytes(), AcceptedKeys::ANY).ok()?;
+        let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
+        Some(KeyName { key, ..name.clone() })
+    }
+
     fn kind(&self, entry: &Entry) -> Option<KeyKind> {
         self.of_route(entry, |route| Some(KeyKind::of_entry(entry, route)))
     }
@@ -96,14 +105,6 @@ impl admin::Directory for Directory {
 
     fn previous_key_id(&self, name: &KeyName) -> Option<KeyId> {
         id_of_key(&self.config.borrow().previous()?, name).ok()
-    }
-
-    fn trimmed_order(&self, name: &KeyName) -> Option<KeyName> {
-        let config = self.config.borrow();
-        let route = config.routes.iter().find(|route| route.name == name.route)?;
-        let key = IdempotencyKey::from_written(name.key.as_bytes(), AcceptedKeys::ANY).ok()?;
-        let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
-        Some(KeyName { key, ..name.clone() })
     }
 
     fn plain_name(&self, name: &KeyName) -> Option<KeyName> {

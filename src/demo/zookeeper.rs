@@ -2,8 +2,8 @@
 
 use std::{any::Any, collections::BTreeMap, str::FromStr};
 
-use http::{HeaderMap, HeaderValue};
-use oncegate_core::{BoxError, domain::CertificateNames, telemetry::Chain};
+use http::HeaderValue;
+use oncegate_core::{BoxError, telemetry::Chain};
 use oncegate_tower::common::LedgerKind;
 use oncegate_zookeeper::{Configured, RootSession, znode_of};
 use rustix::process::{Signal, getpid, kill_process};
@@ -79,9 +79,9 @@ impl Ensemble {
         print: impl Fn(String),
     ) -> Result<(), EnsembleError> {
         let (servers, root) = (self.0.ensemble.servers.join(","), self.0.ensemble.root.clone());
-        let mut config = configuration(settings);
-        config.ledger.kind = LedgerKind::ZooKeeper((*self.0).clone());
-        let backend: Box<dyn Any> = config.plan().backend();
+        let mut setup = configuration(settings);
+        setup.config.ledger.kind = LedgerKind::ZooKeeper((*self.0).clone());
+        let backend: Box<dyn Any> = setup.plan().backend();
         let session = RootSession::open(*backend.downcast().expect("the kind is ZooKeeper")).await;
         let session = session
             .map_err(|reason| EnsembleError::Connect { servers: servers.clone(), reason })?;
@@ -98,7 +98,7 @@ impl Ensemble {
             () = stop_requested(&mut signals) => true,
             () = async {} => false,
         };
-        let znodes = Znodes { servers: &servers, root: &root, key: &locked_znode(&config, &root) };
+        let znodes = Znodes { servers: &servers, root: &root, key: &locked_znode(&setup, &root) };
         let mut closing = None;
         let started = |tour| {
             print(tour);
@@ -111,7 +111,7 @@ impl Ensemble {
         let ran = if is_stopped {
             Ok(())
         } else {
-            Box::pin(serve(settings, config, Some(znodes), started)).await
+            Box::pin(serve(settings, setup, Some(znodes), started)).await
         };
         if let Some(closing) = closing {
             closing.abort();
@@ -132,9 +132,7 @@ impl Ensemble {
 
 /// The znode of the key whose lock the tour shows.
 fn locked_znode(config: &Config, root: &str) -> String {
-    let mut scope = HeaderMap::new();
-    scope.insert("x-api-key", HeaderValue::from_static("shop-1"));
-    let (route, key) = ("charges".to_owned(), "order-lock".to_owned());
-    let name = KeyName { route, key, scope, certificate: CertificateNames::default() };
+    let mut name = KeyName::new("charges".to_owned(), "order-lock".to_owned());
+    name.scope.insert("x-api-key", HeaderValue::from_static("shop-1"));
     znode_of(root, &app::id_of_key(config, &name).expect("the built-in file has this route"))
 }

@@ -6,11 +6,9 @@ use axum::{
     extract::{FromRequestParts, Path, RawQuery, Request, State},
     response::Response,
 };
-use http::{HeaderMap, HeaderName, request::Parts};
+use http::{HeaderName, request::Parts};
 use oncegate_core::{
-    domain::{
-        CertificateName, CertificateNames, ClaimValues, Cookie, KeyId, Note, StatusRange, Timestamp,
-    },
+    domain::{CertificateName, ClaimValues, Cookie, KeyId, NoteKind, StatusRange, Timestamp},
     header_value,
     telemetry::{Act, Noted, noted},
 };
@@ -124,8 +122,8 @@ pub(super) async fn show(State(api): State<Api>, PathKey(key): PathKey) -> Answe
 
 pub(super) async fn lookup(State(api): State<Api>, request: Request) -> Answered {
     let Lookup { route, key, scope } = body::read(request.into_body()).await?;
-    let (scope, certificate) = caller(scope)?;
-    let name = KeyName { route, key, scope, certificate };
+    let mut name = KeyName::new(route, key);
+    add_caller(&mut name, scope)?;
     let (key, mut entry) = find(&api, &name).await?;
     // The request may have run in another spelling.
     if entry.is_none()
@@ -153,7 +151,7 @@ async fn find(api: &Api, name: &KeyName) -> Result<(KeyId, Option<Entry>), Probl
     let first = if Some(entry.key) == previous { key } else { entry.key };
     // After a redirect, the last hop has the outcome of the operation.
     for hop in first.hops() {
-        if !entry.notes().has(Note::NextHop) {
+        if !entry.has_note(NoteKind::NextHop) {
             break;
         }
         let Some(next) = show_either(api, previous_hops.next(), hop).await? else { break };
@@ -253,7 +251,9 @@ fn parse(query: &str) -> Result<Query, Problem> {
     }
     match (status, parsed.state, &parsed.cause) {
         (None, ..) => Ok(parsed),
-        (Some(status), None | Some(KeyState::Completed), None) => Ok(parsed.with_status(status)),
+        (Some(_), None | Some(KeyState::Completed), None) => {
+            Ok(Query { state: Some(KeyState::Completed), status, ..parsed })
+        }
         (Some(_), ..) => Err(Problem::bad_request(
             "status: only completed keys have one; for unknown keys, write a cause like status-503",
         )),
@@ -261,8 +261,7 @@ fn parse(query: &str) -> Result<Query, Problem> {
 }
 
 /// Errors never contain a value, which can be a credential.
-fn caller(scope: BTreeMap<String, Lines>) -> Result<(HeaderMap, CertificateNames), Problem> {
-    let (mut headers, mut certificate) = (HeaderMap::new(), CertificateNames::default());
+fn add_caller(key: &mut KeyName, scope: BTreeMap<String, Lines>) -> Result<(), Problem> {
     for (name, lines) in scope {
         let lines = match lines {
             Lines::One(line) => vec![line],
@@ -270,16 +269,19 @@ fn caller(scope: BTreeMap<String, Lines>) -> Result<(HeaderMap, CertificateNames
         };
         if let Some(kind) = CertificateName::parse(&name) {
             for line in lines {
-                certificate.add(kind, &line);
+                key.certificate.add(kind, &line);
+            }
+            continue;
+        }
+        if let Some(claim) = name.strip_prefix(ClaimValues::PREFIX) {
+            for line in lines {
+                key.claims.add(claim, Some(line.trim_matches([' ', '\t'])));
             }
             continue;
         }
         let cookie = Cookie::parse(&name);
-        let header: Option<HeaderName> = match name.strip_prefix(ClaimValues::PREFIX) {
-            Some(claim) => ClaimValues::stand_in(claim),
-            None if cookie.is_some() => Some(http::header::COOKIE),
-            None => name.parse().ok(),
-        };
+        let header: Option<HeaderName> =
+            if cookie.is_some() { Some(http::header::COOKIE) } else { name.parse().ok() };
         let header = header
             .ok_or_else(|| Problem::bad_request("scope: a member is not a valid header name"))?;
         for line in lines {
@@ -291,8 +293,8 @@ fn caller(scope: BTreeMap<String, Lines>) -> Result<(HeaderMap, CertificateNames
                 ))
             })?;
             value.set_sensitive(true);
-            headers.append(header.clone(), value);
+            key.scope.append(header.clone(), value);
         }
     }
-    Ok((headers, certificate))
+    Ok(())
 }

@@ -2,15 +2,18 @@
 
 use std::{path::Path, time::UNIX_EPOCH};
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderName, HeaderValue};
 use oncegate_core::{
-    domain::{CertificateName, CertificateNames, ClaimValues, Cookie, Timestamp},
-    header_value, text,
+    domain::{CertificateName, ClaimValues, Cookie, Timestamp},
+    text,
 };
 use serde_json::{Map, Value};
 
 use super::{Failed, arguments::header, usage};
-use crate::captured::argument::{MAX_FILE, read};
+use crate::{
+    admin::KeyName,
+    captured::argument::{MAX_FILE, read},
+};
 
 /// Bytes of a file with many keys.
 const MAX_LIST: u64 = 64 << 20;
@@ -34,33 +37,37 @@ pub(super) fn written_at(file: &Path) -> Option<Timestamp> {
 
 /// Reads one header, claim or name of a certificate per line and skips empty lines. No error
 /// contains a value.
-pub(super) fn scope(file: &Path) -> Result<(HeaderMap, CertificateNames), Failed> {
+pub(super) fn add_caller(key: &mut KeyName, file: &Path) -> Result<(), Failed> {
     let bytes = text(file)?;
-    let (mut headers, mut certificate) = (HeaderMap::new(), CertificateNames::default());
     for (number, line) in (1..).zip(bytes.split(|byte| *byte == b'\n')) {
         let line = line.trim_ascii();
         if line.is_empty() {
             continue;
         }
         if let Some((kind, name)) = certificate_name(line) {
-            certificate.add(kind, name);
+            key.certificate.add(kind, name);
+            continue;
+        }
+        if let Some((name, value)) = claim(line) {
+            key.claims.add(name, Some(value));
             continue;
         }
         let parsed = std::str::from_utf8(line)
             .map_err(|_| "it is not UTF-8")
-            .and_then(|line| claim(line).or_else(|| cookie(line)).map_or_else(|| header(line), Ok));
+            .and_then(|line| cookie(line).map_or_else(|| header(line), Ok));
         let (name, mut value) = parsed
             .map_err(|wrong| usage(&format!("{}, line {number}: {wrong}", file.display())))?;
         value.set_sensitive(true);
-        headers.append(name, value);
+        key.scope.append(name, value);
     }
-    Ok((headers, certificate))
+    Ok(())
 }
 
 /// Reads a line like `claim:sub: shop-1`. Name and value can both contain colons, so the space counts.
-fn claim(line: &str) -> Option<(HeaderName, HeaderValue)> {
+fn claim(line: &[u8]) -> Option<(&str, &str)> {
+    let line = std::str::from_utf8(line).ok()?;
     let (name, value) = line.strip_prefix(ClaimValues::PREFIX)?.split_once(' ')?;
-    Some((ClaimValues::stand_in(name.strip_suffix(':')?)?, header_value(value.trim_start()).ok()?))
+    Some((name.strip_suffix(':')?, value.trim_start()))
 }
 
 /// Reads a line like `cookie:sessionid: 7f3a`.
@@ -79,7 +86,8 @@ fn certificate_name(line: &[u8]) -> Option<(CertificateName, &str)> {
 }
 
 /// The scope in the form of the API.
-pub(super) fn members(scope: &HeaderMap, certificate: &CertificateNames) -> Result<Value, Failed> {
+pub(super) fn members(key: &KeyName) -> Result<Value, Failed> {
+    let KeyName { scope, certificate, claims, .. } = key;
     let mut members = Map::new();
     for kind in CertificateName::ALL {
         let names: Vec<_> = certificate.of(kind).collect();
@@ -92,9 +100,11 @@ pub(super) fn members(scope: &HeaderMap, certificate: &CertificateNames) -> Resu
             let text = std::str::from_utf8(value.as_bytes());
             text.map(Value::from).map_err(|_| usage(&format!("the value of {name} is not UTF-8")))
         });
-        let claim = ClaimValues::name_of(name).map(|it| format!("{}{it}", ClaimValues::PREFIX));
-        let member = claim.unwrap_or_else(|| name.to_string());
-        members.insert(member, lines.collect::<Result<Vec<_>, _>>()?.into());
+        members.insert(name.to_string(), lines.collect::<Result<Vec<_>, _>>()?.into());
+    }
+    for (name, _) in claims.iter() {
+        let values = claims.iter().filter(|(other, _)| *other == name).map(|(_, value)| value);
+        members.insert(format!("{}{name}", ClaimValues::PREFIX), values.collect());
     }
     Ok(members.into())
 }

@@ -91,9 +91,9 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
         }
         Keys::Find { api, text, csv } => find::find(api, text, *csv).await,
         Keys::Lookup { api, name } => {
-            let KeyName { route, key, scope, certificate } = key_name(name)?;
-            let scope = input::members(&scope, &certificate)?;
-            let wanted = json!({ "route": route, "key": key, "scope": scope });
+            let name = key_name(name)?;
+            let scope = input::members(&name)?;
+            let wanted = json!({ "route": name.route, "key": name.key, "scope": scope });
             let key = client(api)?.post("/keys/lookup", &wanted).await?;
             Ok(Output::key(api, &key))
         }
@@ -177,9 +177,11 @@ fn client(api: &ApiArguments) -> Result<ApiClient, Failed> {
 }
 
 pub(super) fn key_name(name: &Name) -> Result<KeyName, Failed> {
-    let scope = name.scope_from.as_deref().map(input::scope).transpose()?;
-    let (scope, certificate) = scope.unwrap_or_default();
-    Ok(KeyName { route: name.route.clone(), key: name.key.clone(), scope, certificate })
+    let mut key = KeyName::new(name.route.clone(), name.key.clone());
+    if let Some(file) = &name.scope_from {
+        input::add_caller(&mut key, file)?;
+    }
+    Ok(key)
 }
 
 fn actor(decision: &Decision) -> String {

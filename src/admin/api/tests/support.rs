@@ -7,22 +7,24 @@ use std::{
 
 use axum::{Router, body::Body};
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, header, request::Builder};
+use http::{HeaderMap, Method, Request, request::Builder};
 use http_body_util::BodyExt;
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{
     BodyMode, Cause, ClientRequest, Clock, Fingerprint, KeyId, Origin, Peer, Recipe, Retention,
-    ScopeMissing, Secret, StoredKey, Subject, Timestamp,
+    Secret, StoredKey, Subject, Timestamp,
 };
 use oncegate_embedded::{Embedded, Settings};
-use oncegate_ledger::{Begin, Begun, BoxFuture, Hold, Ledger, Takeover};
-use oncegate_tower::arbiter::Inquired;
+use oncegate_ledger::{Begin, Begun, Hold, Ledger, Takeover};
 use serde_json::Value;
 use tower::ServiceExt;
 
-use super::super::{Api, router};
+use super::{
+    super::{Api, router},
+    directory::Numbered,
+};
 use crate::{
-    admin::{Access, Directory, KeyName, NameError, Operators, Readiness, RouteSummary},
+    admin::{Access, KeyName, Operators, Readiness},
     telemetry::{Metrics, log::DroppedLines},
 };
 
@@ -43,69 +45,6 @@ pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) headers: HeaderMap,
     pub(super) body: Value,
-}
-
-/// Knows key number 1, and records every name that it is asked for.
-#[derive(Debug)]
-struct Numbered(Arc<Mutex<Vec<KeyName>>>);
-
-impl Directory for Numbered {
-    fn key_id(&self, name: &KeyName) -> Result<KeyId, NameError> {
-        self.0.lock().unwrap().push(name.clone());
-        match &*name.route {
-            "charges" if name.scope.contains_key("x-api-key") => Ok(KeyId::from_bytes([1; 32])),
-            "charges" => {
-                Err(ScopeMissing::Header(header::HeaderName::from_static("x-api-key")).into())
-            }
-            "plain" => Err(NameError::NotKeyed),
-            _ => Err(NameError::NoRoute),
-        }
-    }
-
-    fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String> {
-        stored.open(id, None).map(|key| String::from_utf8(key).unwrap())
-    }
-
-    fn waiters(&self, _key: &KeyId) -> usize {
-        3
-    }
-
-    fn executing(&self) -> Vec<KeyId> {
-        [3, 2, 1].map(|key| KeyId::from_bytes([key; 32])).into()
-    }
-
-    fn replays(&self, key: &KeyId) -> Option<(u32, Duration)> {
-        (*key == KeyId::from_bytes([1; 32])).then_some((4, Duration::ZERO))
-    }
-
-    fn ask_upstream(&self, _key: KeyId) -> BoxFuture<'_, Inquired> {
-        Box::pin(std::future::ready(Inquired::Never))
-    }
-
-    fn max_call(&self, _route: &str) -> Duration {
-        Duration::from_secs(30)
-    }
-
-    fn config(&self) -> Arc<str> {
-        r#"{"admin":{"token":"<hidden>"}}"#.into()
-    }
-
-    fn gateway(&self) -> Arc<str> {
-        "gateway-1".into()
-    }
-
-    fn routes(&self) -> Vec<RouteSummary> {
-        vec![RouteSummary {
-            name: "charges".into(),
-            is_protected: true,
-            scope: vec!["x-api-key".into()],
-            has_probe: false,
-        }]
-    }
-
-    fn upstreams(&self) -> Vec<Arc<str>> {
-        vec!["payments".into()]
-    }
 }
 
 fn settings(clock: Clock) -> Settings {
@@ -204,6 +143,7 @@ impl Harness {
                 gateway: "gateway-1".into(),
                 request_id: "request-1".into(),
                 trace: None,
+                link: None,
             },
             client_request: Some(Arc::new(ClientRequest {
                 method: "POST".into(),
@@ -218,6 +158,8 @@ impl Harness {
             settles_within: None,
             takeover,
             wait_until: None,
+            arrived_at: None,
+            is_caller_over_limit: false,
             observer: None,
         };
         self.ledger.begin(begin).await.unwrap()

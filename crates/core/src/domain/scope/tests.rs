@@ -46,11 +46,8 @@ fn callers_with_different_values_have_different_scopes() {
 #[test]
 fn a_request_without_the_header_is_refused() {
     let rule = by(&[KEY, TENANT], false);
-    assert_eq!(scope(&[(KEY, "a")], &rule), Err(Unidentified::Part(ScopeMissing::Header(TENANT))));
-    assert_eq!(
-        scope(&[(KEY, ""), (TENANT, "a")], &rule),
-        Err(Unidentified::Part(ScopeMissing::Header(KEY)))
-    );
+    assert_eq!(scope(&[(KEY, "a")], &rule), Err(Unidentified::HeaderAbsent(TENANT)));
+    assert_eq!(scope(&[(KEY, ""), (TENANT, "a")], &rule), Err(Unidentified::HeaderAbsent(KEY)));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use http::{Extensions, HeaderMap, request::Parts};
 use oncegate_core::domain::{
     Caller, CallerNames, CallerRule, CertificateNames, ClaimValues, Code, Connection, Scope,
-    ScopeMissing, Secret, Unidentified,
+    Secret, Unidentified,
 };
 
 use super::lack::{Lack, Reason};
@@ -142,13 +142,15 @@ fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Lack {
             let names: Vec<_> = rule.parts().iter().map(|part| part.identity.as_str()).collect();
             format!("This route identifies callers by {}, and none is there.", names.join(" or "))
         }
-        Unidentified::Part(ScopeMissing::Header(name)) => {
+        Unidentified::HeaderAbsent(name) => {
             format!("This route identifies callers by the header {name}, which is missing.")
         }
         Unidentified::CookieAbsent(_) | Unidentified::CookieAmbiguous(_) => {
             format!("This route identifies callers by their cookies, and {missing}.")
         }
-        Unidentified::Part(_) => {
+        Unidentified::CertificateAbsent
+        | Unidentified::NameAbsent(_)
+        | Unidentified::SeveralNames(_) => {
             format!("This route identifies callers by their certificates, and {missing}.")
         }
         Unidentified::ClaimAbsent(_) | Unidentified::ClaimUnusable(_) => {
