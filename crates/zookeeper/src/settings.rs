@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::Clock;
-use oncegate_ledger::CurrentRules;
+use oncegate_ledger::{Creation, CurrentRules};
 
 pub use super::section::ensemble::{Auth, Ensemble};
 use crate::record_store::{Pace, RecordStore};
@@ -17,6 +17,10 @@ pub struct Settings {
     pub gateway: Arc<str>,
     pub clock: Clock,
     pub sweep: Sweep,
+    /// From the setting `create`.
+    pub creation: Creation,
+    /// Whether `allow` has `zookeeper-version`.
+    pub allows_old_servers: bool,
     /// All gateways of a root must agree on them.
     pub key_rules: CurrentRules,
     /// Without a store, completed records stay in the ensemble until they expire.

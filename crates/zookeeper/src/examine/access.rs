@@ -1,6 +1,6 @@
 //! Checks who may use the root, and whether all servers have the same data.
 
-use oncegate_ledger::{Creation, Severity};
+use oncegate_ledger::{Creation, Finding, Severity};
 use uuid::Uuid;
 use zookeeper_client::{Acl, AuthUser, CreateMode};
 
@@ -80,7 +80,7 @@ impl Examination<'_> {
         }
         let detail = if is_made {
             "can be written to".to_owned()
-        } else if self.settings.key_rules.creation() == Creation::Never {
+        } else if self.settings.creation == Creation::Never {
             format!("does not exist; {nearest} above it can be written to")
         } else {
             format!("does not exist yet; the first gateway can create it below {nearest}")
@@ -120,20 +120,19 @@ impl Examination<'_> {
     /// Checks that the root is closed to others, but not to us.
     async fn access(&mut self, client: &Client, root: &str) -> Result<bool, Silent> {
         let acl = client.acl(self.layout.root()).await;
-        let (severity, detail) = match self.answered(root, acl)? {
+        let finding = match self.answered(root, acl)? {
             Err(error) => {
                 self.refused(client, root, &error).await;
                 return Ok(false);
             }
             Ok(acl) if !is_open(&acl) => self.enforcement(&acl, &described(&acl)).await,
-            Ok(_) if self.settings.ensemble.auth.is_empty() => (
-                Severity::Warn,
+            Ok(_) if self.settings.ensemble.auth.is_empty() => Finding::warn(
+                "access",
                 "anyone who can reach the servers can read and change stored responses; set \
-                 ledger.zookeeper.auth (a TLS client certificate needs the scheme x509 there)"
-                    .to_owned(),
+                 ledger.zookeeper.auth (a TLS client certificate needs the scheme x509 there)",
             ),
-            Ok(acl) => (
-                Severity::Warn,
+            Ok(acl) => Finding::warn(
+                "access",
                 format!(
                     "the root is open to others ({}), because it was created without \
                      ledger.zookeeper.auth; log in to zkCli like the gateway, for example with \
@@ -143,7 +142,7 @@ impl Examination<'_> {
                 ),
             ),
         };
-        self.push(severity, "access", detail);
+        self.findings.push(finding);
         Ok(true)
     }
 

@@ -13,7 +13,7 @@ pub(super) fn ledger_id(settings: &Settings, found: &Result<Option<Uuid>, OpenEr
     const SUBJECT: &str = "ledger id";
     let guard = &settings.key_rules.id;
     let Ok(found) = *found else { return guard.unreadable() };
-    if guard.required.is_some() || settings.key_rules.creation() == Creation::Always {
+    if guard.required.is_some() || settings.creation == Creation::Always {
         return guard.finding(found);
     }
     match found {
@@ -24,9 +24,8 @@ pub(super) fn ledger_id(settings: &Settings, found: &Result<Option<Uuid>, OpenEr
 
 /// `None` unless `create: true` lets gateways create a ledger.
 pub(super) fn warning(settings: &Settings) -> Option<Finding> {
-    let rules = &settings.key_rules;
     let detail = "a gateway creates a missing ledger, so retries run again after a typo in root or \
                   a wipe; remove `create: true` from ledger.zookeeper";
-    let creates = rules.id.required.is_none() && rules.creation() == Creation::Always;
+    let creates = settings.key_rules.id.required.is_none() && settings.creation == Creation::Always;
     creates.then(|| Finding::warn("create", detail))
 }

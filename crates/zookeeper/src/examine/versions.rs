@@ -42,7 +42,7 @@ pub async fn unread_versions(backend: &dyn Backend) -> Option<String> {
 
 /// Servers on loopback are a trial.
 fn needs_check(settings: &Settings) -> bool {
-    !settings.key_rules.allows_old_servers && !are_local(&settings.ensemble.servers)
+    !settings.allows_old_servers && !are_local(&settings.ensemble.servers)
 }
 
 async fn ask(settings: &Settings) -> Result<Vec<Server>, OpenError> {

@@ -26,19 +26,19 @@ use crate::record_store::{Pace, RecordStore, Settings as RecordSettings};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configured {
     pub ensemble: Ensemble,
-    /// In bytes. The public [`Ensemble`] can't get a field for it.
+    /// In bytes.
     pub heap: Option<u64>,
-    /// From the setting `create`, for which the public [`Ensemble`] has no field either.
+    /// From the setting `create`.
     pub creation: Creation,
     /// Whether `allow` has `zookeeper-version`.
     allows_old_servers: bool,
     /// Without its password.
     pub records: Option<Box<RecordSettings>>,
-    /// Taken out of the record store's settings, because those are public and can't share it.
+    /// Taken out of the record store's settings, so that a reload can change it.
     pub records_password: Option<Password>,
     /// For the certificates of the record store.
     records_name_check: NameCheck,
-    /// A copy of the `sasl` credentials, which the public [`Ensemble`] can't share.
+    /// A copy of the `sasl` credentials, which a reload can change.
     sasl_password: Option<Password>,
 }
 
@@ -127,11 +127,17 @@ impl Section for Configured {
         let Common { timeout, gateway, clock, mut key_rules, .. } = common;
         key_rules.password.clone_from(&self.sasl_password);
         key_rules.set_heap(self.heap);
-        key_rules.allows_old_servers = self.allows_old_servers;
-        key_rules.set_creation(self.creation);
-        let (ensemble, sweep, records) =
-            (self.ensemble.clone(), Sweep::default(), self.record_store());
-        Box::new(Settings { ensemble, timeout, gateway, clock, sweep, key_rules, records })
+        Box::new(Settings {
+            ensemble: self.ensemble.clone(),
+            timeout,
+            gateway,
+            clock,
+            sweep: Sweep::default(),
+            creation: self.creation,
+            allows_old_servers: self.allows_old_servers,
+            key_rules,
+            records: self.record_store(),
+        })
     }
 
     fn session_timeout(&self) -> Option<Duration> {

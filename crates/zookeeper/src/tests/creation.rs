@@ -41,7 +41,7 @@ impl World {
 
     fn settings(&self, host: usize, creation: Creation) -> Settings {
         let mut settings = settings_with(ROOT, Servers::addresses(host), self.clock.clone());
-        settings.key_rules.set_creation(creation);
+        settings.creation = creation;
         settings
     }
 

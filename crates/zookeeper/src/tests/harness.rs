@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Clock, KeyId};
 use oncegate_ledger::{
-    CurrentRules, Ledger, Operator,
+    Creation, CurrentRules, Ledger, Operator,
     suite::{
         Harness,
         full::FullHarness,
@@ -36,9 +36,6 @@ pub(super) fn settings(root: &str) -> Settings {
 }
 
 pub(crate) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> Settings {
-    // Servers in memory have no version.
-    let mut key_rules = CurrentRules::default();
-    key_rules.allows_old_servers = true;
     Settings {
         ensemble: Ensemble {
             servers,
@@ -53,7 +50,10 @@ pub(crate) fn settings_with(root: &str, servers: Vec<String>, clock: Clock) -> S
         gateway: format!("gateway-{}", &Uuid::new_v4().simple().to_string()[..8]).into(),
         clock,
         sweep: Sweep::default(),
-        key_rules,
+        creation: Creation::default(),
+        // Servers in memory have no version.
+        allows_old_servers: true,
+        key_rules: CurrentRules::default(),
         records: None,
     }
 }
