@@ -81,7 +81,8 @@ async fn a_list_needs_at_most_twice_the_round_trips_of_a_search() {
         query.after = Some(next);
     }
     let search = began.elapsed();
-    let failures = pages_of(11).with_status(StatusRange::read("5xx").unwrap());
+    let (state, status) = (Some(KeyState::Completed), StatusRange::read("5xx"));
+    let failures = Query { state, status, ..pages_of(11) };
 
     for (query, wanted) in [(pages_of(300), ids(0..1000)), (failures, ids((0..1000).step_by(100)))]
     {
