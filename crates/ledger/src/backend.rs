@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::{
-    BoxFuture, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch, codec,
-    stored_rules::Amendment, transfer::Transfer,
+    BoxFuture, Conflict, CurrentRules, Finding, Inventory, KeyRules, Ledger, Operator, Watch,
+    codec, stored_rules::Amendment, transfer::Transfer,
 };
 
 /// A ledger that is configured, but not open. The settings of each kind implement it.
@@ -98,10 +98,7 @@ pub trait Backend: Any + Transfer {
     }
 
     /// Continues without the keys that the ledger has lost. Returns what to tell the operator.
-    fn accept_loss<'a>(&'a self, _reason: &'a str) -> BoxFuture<'a, Result<String, BoxError>> {
-        let reason = "only a shared ledger waits for this command; ledger.kind is `embedded`";
-        Box::pin(ready(Err(reason.into())))
-    }
+    fn accept_loss<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, Result<String, BoxError>>;
 }
 
 /// A key that has an intent, but no response.
@@ -143,7 +140,7 @@ pub trait Local: Ledger {
 pub enum OpenError {
     /// The ledger, which is in `file` or else shared, has other key rules.
     #[error("{}", crate::disagreement(.file.as_deref(), .conflicts, crate::REBIND_COMMAND))]
-    Keys { file: Option<PathBuf>, conflicts: String },
+    Keys { file: Option<PathBuf>, conflicts: Vec<Conflict> },
     #[error(transparent)]
     Other(#[from] BoxError),
 }

@@ -1,43 +1,52 @@
-//! Finds the remedy for conflicting key rules. Released types carry a conflict only as text, and no
-//! other file reads that text.
-//!
-//! The text also has names that users choose, such as those of routes. Each phrase that is searched for has
-//! a space, which no such name can have.
+//! Conflicts between key rules, and their remedies.
 
 use std::path::Path;
 
-pub const NEEDS_BOTH_VALUES: &str = "needs both values";
-pub const SCOPE_CHANGED: &str = "has another `scope`";
-pub const SECRET_CHANGED: &str = "`key_secret` has changed";
-pub const ISSUER_CHANGED: &str = "has another `issuer`, whose callers could get the stored \
-    responses (a new issuer needs a verifier with a new name)";
-pub const NOW_WATCHES: &str = "has `mode: watch`";
-pub const NOW_UNPROTECTED: &str = "no longer has `idempotency`";
+/// A reason why a gateway can't take over the stored key rules.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Conflict {
+    pub kind: ConflictKind,
+    /// Names the route and the setting.
+    pub text: String,
+}
+
+/// Decides the remedy of a conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ConflictKind {
+    Scope,
+    Secret,
+    /// Only the issuer has changed, which is no part of a key id.
+    Issuer,
+    /// A route has keys from before and after a change, and lacks one of the two values.
+    NeedsBothValues,
+    /// A protected route is now watched or unprotected.
+    LostProtection,
+    Other,
+}
 
 const NO_WAY_BACK: &str = "a protected path can't go back to shadow mode or to no protection while \
     it may have keys, because their retries would run again. Add or restore the protected route. There are \
     two ways to let more requests through it. `required: false` forwards requests without a key, whose \
     retries then run again. `mode: retire` also forwards those without a caller, and protects no new key";
 
-/// Whether `conflict` is only about an issuer, which is no part of a key id.
-pub fn is_about_issuer(conflict: &str) -> bool {
-    conflict.ends_with(ISSUER_CHANGED)
+/// The texts of all `conflicts`, as one clause.
+pub fn joined(conflicts: &[Conflict]) -> String {
+    conflicts.iter().map(|conflict| conflict.text.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns why protection can't simply end, and what to do instead, if all `conflicts` are about that.
-/// They are joined with commas.
 ///
 /// This remedy would not end any other conflict, so a list with one of those keeps its general remedy.
-pub fn lost_protection(conflicts: &str) -> Option<&'static str> {
-    let is_lost = |it: &str| it.ends_with(NOW_WATCHES) || it.ends_with(NOW_UNPROTECTED);
-    conflicts.split(", ").all(is_lost).then_some(NO_WAY_BACK)
+pub fn lost_protection(conflicts: &[Conflict]) -> Option<&'static str> {
+    conflicts.iter().all(|it| it.kind == ConflictKind::LostProtection).then_some(NO_WAY_BACK)
 }
 
 /// Why a running gateway refuses new rules. `rebind` says how to take the last resort.
-pub fn refused_change(conflicts: &str, rebind: &str) -> String {
+pub fn refused_change(conflicts: &[Conflict], rebind: &str) -> String {
+    let text = joined(conflicts);
     match lost_protection(conflicts) {
-        Some(remedy) => format!("{conflicts}; {remedy}. {}", last_resort(rebind)),
-        None => format!("{conflicts}; to change that, {}{rebind}", safe_way(conflicts)),
+        Some(remedy) => format!("{text}; {remedy}. {}", last_resort(rebind)),
+        None => format!("{text}; to change that, {}{rebind}", safe_way(conflicts)),
     }
 }
 
@@ -46,13 +55,14 @@ fn last_resort(rebind: &str) -> String {
 }
 
 /// Returns the remedy for `conflicts` that loses no keys, if there is one. The last resort must follow.
-pub fn safe_way(conflicts: &str) -> String {
-    let setting = [(SCOPE_CHANGED, "scope"), (SECRET_CHANGED, "key_secret")]
+fn safe_way(conflicts: &[Conflict]) -> String {
+    let has = |kind| conflicts.iter().any(|conflict| conflict.kind == kind);
+    let setting = [(ConflictKind::Scope, "scope"), (ConflictKind::Secret, "key_secret")]
         .into_iter()
-        .find_map(|(phrase, name)| conflicts.contains(phrase).then_some(name));
+        .find_map(|(kind, name)| has(kind).then_some(name));
     let retire =
         "keep all settings of the old route, with `mode: retire`, until its keys have expired";
-    let way = match (setting, conflicts.contains(NEEDS_BOTH_VALUES)) {
+    let way = match (setting, has(ConflictKind::NeedsBothValues)) {
         (Some(name), true) => format!("undo the change by swapping `{name}` and `previous_{name}`"),
         (Some(name), false) => {
             format!("write the old value into `previous_{name}` (`none` if there was none)")
@@ -68,7 +78,7 @@ pub const REBIND_COMMAND: &str = "oncegate keys rebind --config FILE";
 
 /// Why a gateway can't use the ledger in `file`, or else a shared one. The safe remedies come first,
 /// and `rebind` is the last resort.
-pub fn disagreement(file: Option<&Path>, conflicts: &str, rebind: &str) -> String {
+pub fn disagreement(file: Option<&Path>, conflicts: &[Conflict], rebind: &str) -> String {
     let cause = match file {
         Some(file) => format!("the payments in {} got their keys by other rules", file.display()),
         None => "other gateways give requests other keys".to_owned(),
@@ -84,13 +94,26 @@ pub fn disagreement(file: Option<&Path>, conflicts: &str, rebind: &str) -> Strin
             "use their settings or your own ledger, or {way}run `{rebind}`: retries then run again"
         ),
     };
-    format!("{cause}: {conflicts}; {remedy}")
+    format!("{cause}: {}; {remedy}", joined(conflicts))
 }
 
 /// The conflicts with the rules of a shared ledger that has no key.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", self.text(REBIND_COMMAND))]
-pub struct UnusedRules(pub String);
+pub struct UnusedRules(pub Vec<Conflict>);
+
+// === impl Conflict ===
+
+impl Conflict {
+    pub fn new(kind: ConflictKind, text: impl Into<String>) -> Self {
+        Self { kind, text: text.into() }
+    }
+
+    /// One that has no remedy of its own.
+    pub fn other(text: impl Into<String>) -> Self {
+        Self::new(ConflictKind::Other, text)
+    }
+}
 
 // === impl UnusedRules ===
 
@@ -100,7 +123,7 @@ impl UnusedRules {
             "the ledger has no key, but it has the key rules of an earlier start: {}; if no other \
              gateway runs, `{rebind}` replaces them and loses nothing; otherwise use that gateway's \
              settings or your own ledger",
-            self.0
+            joined(&self.0)
         )
     }
 }
@@ -111,18 +134,19 @@ mod tests {
 
     #[test]
     fn a_route_that_is_watched_does_not_hide_the_remedy_of_another_conflict() {
-        let watched = format!("route `a` {NOW_WATCHES}");
-        let messages = |conflicts: &str| {
+        let watched = |route| Conflict::new(ConflictKind::LostProtection, route);
+        let messages = |conflicts: &[Conflict]| {
             let of_file = disagreement(Some(Path::new("ledger")), conflicts, "rebind");
             [refused_change(conflicts, "rebind"), disagreement(None, conflicts, "rebind"), of_file]
+                .map(|message| message.replace(&joined(conflicts), "CONFLICTS"))
         };
-        for change in ["has another `header`", "has other `methods`", SCOPE_CHANGED] {
-            let other = format!("route `b` {change}");
-            for both in [format!("{watched}, {other}"), format!("{other}, {watched}")] {
-                assert_eq!(messages(&both), messages(&other).map(|it| it.replace(&other, &both)));
+        for kind in [ConflictKind::Other, ConflictKind::Scope] {
+            let other = || Conflict::new(kind, "route `b`");
+            for both in [[watched("route `a`"), other()], [other(), watched("route `a`")]] {
+                assert_eq!(messages(&both), messages(&[other()]));
             }
         }
-        for message in messages(&format!("{watched}, route `b` {NOW_UNPROTECTED}")) {
+        for message in messages(&[watched("route `a`"), watched("route `b`")]) {
             assert!(message.contains("Add or restore the protected route"), "{message}");
         }
     }

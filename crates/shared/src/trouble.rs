@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use oncegate_ledger::{LedgerError, REBIND_COMMAND, WrongLedger, disagreement, transfer::Refusal};
+use oncegate_ledger::{
+    Conflict, LedgerError, REBIND_COMMAND, WrongLedger, disagreement, transfer::Refusal,
+};
 
 use super::store::{Status, StoreError};
 
@@ -62,7 +64,7 @@ pub(crate) enum Trouble {
     )]
     TwoPrimaries(String),
     #[error("{}", disagreement(None, .0, REBIND_COMMAND))]
-    Keys(String),
+    Keys(Vec<Conflict>),
     #[error(
         "with the removed and changed routes whose keys are still stored, the key rules take {0} bytes, \
          which is over the limit; change fewer routes until these keys have expired"

@@ -9,7 +9,7 @@ use oncegate_core::{
     domain::{Clock, Timestamp},
     telemetry::Chain,
 };
-use oncegate_ledger::{Inventory, KeyRules, backend::Backend, conflict::is_about_issuer};
+use oncegate_ledger::{ConflictKind, Inventory, KeyRules, backend::Backend};
 use oncegate_tower::agreement::{Agreement, census::UnknownKeys};
 use parking_lot::Mutex;
 
@@ -157,10 +157,10 @@ fn warning(
         "the ledger has no key rules to compare with".to_owned()
     } else {
         let conflicts = new.replace(rules, never, never).err()?;
-        if conflicts.iter().all(|conflict| is_about_issuer(conflict)) {
+        if conflicts.iter().all(|conflict| conflict.kind == ConflictKind::Issuer) {
             return Some(ISSUER_MOVED.to_owned());
         }
-        conflicts.join("\n  ")
+        conflicts.into_iter().map(|conflict| conflict.text).collect::<Vec<_>>().join("\n  ")
     };
     let advice = if *unknown == 0 {
         ""

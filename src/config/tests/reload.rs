@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::KeyRules;
+use oncegate_ledger::{Conflict, ConflictKind, KeyRules};
 
 use super::support::{MINIMAL, read};
 
@@ -104,7 +104,7 @@ fn a_change_of_the_ledger_that_loses_keys_says_so() {
 }
 
 /// Replaces the stored rules of one configuration by those of another, after some hours.
-fn replaced(stored: &[u8], new: &str, hours: u64) -> Result<Vec<u8>, Vec<String>> {
+fn replaced(stored: &[u8], new: &str, hours: u64) -> Result<Vec<u8>, Vec<Conflict>> {
     let now = Timestamp::from_millis(0).after(Duration::from_hours(hours));
     read(new).agreement().replace(stored, now, now)
 }
@@ -122,7 +122,10 @@ fn a_removed_route_counts_until_its_keys_have_expired() {
     // A day for a rolling restart, 7 days until an operator decides, and one for that answer.
     let kept = (1 + 7 + 1) * 24;
     let conflicts = replaced(&stored, &changed, kept - 1).unwrap_err();
-    assert_eq!(conflicts, ["route `charges` has another `scope`"]);
+    assert_eq!(
+        conflicts,
+        [Conflict::new(ConflictKind::Scope, "route `charges` has another `scope`")]
+    );
     assert!(replaced(&stored, &changed, kept).is_ok());
 }
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use oncegate_ledger::conflict::joined;
 use serde_json::json;
 
 use crate::{
@@ -105,13 +106,13 @@ fn only_changes_that_give_an_event_another_key_are_conflicts() {
     let in_body = file("hmac", "");
     let in_header = in_body.replace("key: { from: /event_id }", "");
     let conflicts = rules(&in_header).conflicts(&rules(&in_body));
-    assert_eq!(conflicts, ["route `hmac` has another `key.from`"]);
+    assert_eq!(joined(&conflicts), "route `hmac` has another `key.from`");
     let unverified = file("unverified", "")
         .replace("unverified", "hmac")
         .replace("sender: hmac", "sender: unverified");
     assert_eq!(
-        rules(&in_body).conflicts(&rules(&unverified)),
-        ["route `hmac` has another `verifier`"]
+        joined(&rules(&in_body).conflicts(&rules(&unverified))),
+        "route `hmac` has another `verifier`"
     );
 }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use oncegate_core::domain::Timestamp;
 
-use crate::{KeyRules, Ledger};
+use crate::{Conflict, KeyRules, Ledger};
 
 /// Agrees with all rules, and keeps the times of the last replacement.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl KeyRules for Recorder {
         _stored: &[u8],
         past: Timestamp,
         now: Timestamp,
-    ) -> Result<Vec<u8>, Vec<String>> {
+    ) -> Result<Vec<u8>, Vec<Conflict>> {
         *self.0.lock().unwrap() = Some((past, now));
         Ok(self.text())
     }

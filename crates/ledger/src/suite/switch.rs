@@ -10,7 +10,7 @@ use super::{
         COMPLETED, MARGIN, answer, completed, other, owner, patient, request, takeover, unknown,
     },
 };
-use crate::{Basis, Begin, Begun, Candidates, Generation, KeyRules, Ledger, Side};
+use crate::{Basis, Begin, Begun, Candidates, Conflict, Generation, KeyRules, Ledger, Side};
 
 /// Rules that want the ids named by one letter. Their text is the active letter, then `!` between the steps
 /// of a switch, or `+` after an attempt under an inactive id.
@@ -158,10 +158,10 @@ impl KeyRules for Wants {
         vec![self.0]
     }
 
-    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<String>> {
+    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<Conflict>> {
         match self.0 {
             OLD | NEW => Ok(stored.to_vec()),
-            _ => Err(vec![format!("stored: {}", String::from_utf8_lossy(stored))]),
+            _ => Err(vec![Conflict::other(format!("stored: {}", String::from_utf8_lossy(stored)))]),
         }
     }
 

@@ -20,7 +20,7 @@ use super::{
     sides::{Opening, Transfer},
     stream::{Header, Next, Reader, StreamError, Writer},
 };
-use crate::{CurrentRules, Link, codec::Stored};
+use crate::{CurrentRules, codec::Stored};
 
 /// What has moved so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -111,7 +111,7 @@ pub async fn import(
     standing.ensure_importing(id)?;
     if let Some(own) = rules.get().filter(|_| !source.rules.is_empty()) {
         let agreed = own.replace(&source.rules, now, now);
-        agreed.map_err(|conflicts| MoveError::Rules(conflicts.join(", ")))?;
+        agreed.map_err(|conflicts| MoveError::Rules(crate::conflict::joined(&conflicts)))?;
     }
     let mut target = target.import(id).await?;
     let mut tally = Tally { expected: source.keys, ..Tally::default() };
@@ -186,8 +186,8 @@ impl Tally {
 
 fn is_alias(item: &Item) -> bool {
     let Item::Key(key) = item else { return false };
-    Link::is_alias(match &key.stored {
-        Stored::Completed(record) => &record.origin,
-        Stored::Intent { intent, .. } => &intent.origin,
-    })
+    match &key.stored {
+        Stored::Completed(record) => record.origin.is_alias(),
+        Stored::Intent { intent, .. } => intent.origin.is_alias(),
+    }
 }

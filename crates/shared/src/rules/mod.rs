@@ -62,9 +62,7 @@ pub(super) fn renewal(
 ) -> Result<Vec<u8>, Trouble> {
     let text = match stored {
         [] => rules.text(),
-        stored => rules
-            .replace(stored, time.earliest(), time.latest())
-            .map_err(|conflicts| Trouble::Keys(conflicts.join(", ")))?,
+        stored => rules.replace(stored, time.earliest(), time.latest()).map_err(Trouble::Keys)?,
     };
     if text.len() > MAX_RULES_BYTES.max(stored.len()) {
         return Err(Trouble::LargeRules(text.len()));

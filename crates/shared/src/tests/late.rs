@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Retention, Timestamp};
 use oncegate_ledger::{
-    Basis, Begin, Begun, Candidates, Generation, KeyRules, Operator, Side,
+    Basis, Begin, Begun, Candidates, Conflict, Generation, KeyRules, Operator, Side,
     suite::{
         requests::{answer, begin, completed, executing, owner, request, takeover, unknown},
         stalls::WINDOW,
@@ -35,7 +35,7 @@ impl KeyRules for Switched {
         b"switched".to_vec()
     }
 
-    fn replace(&self, _: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<String>> {
+    fn replace(&self, _: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<Conflict>> {
         Ok(self.text())
     }
 

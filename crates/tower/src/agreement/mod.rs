@@ -25,7 +25,7 @@ use std::{
 };
 
 use oncegate_core::domain::{CallerRule, KeyId, KeySources, Secret, Timestamp};
-use oncegate_ledger::{Basis, Finding, Generation, KeyRules, conflict::SECRET_CHANGED};
+use oncegate_ledger::{Basis, Conflict, ConflictKind, Finding, Generation, KeyRules};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -101,15 +101,15 @@ struct FormerRoute {
 }
 
 /// A protected route whose retries would run as new requests under new rules.
-struct Conflict<'a> {
+struct RouteConflict<'a> {
     route: &'a RouteRules,
     keys: &'a Keys,
     /// The conditions of the routes before it that took some of its requests.
     earlier: Vec<Matcher>,
     /// What the new route of the same name changes.
-    changes: Vec<String>,
+    changes: Vec<Conflict>,
     /// The new routes that take its requests, by index, with what each changes.
-    successors: Vec<(usize, Vec<String>)>,
+    successors: Vec<(usize, Vec<Conflict>)>,
 }
 
 // === impl Agreement ===
@@ -169,20 +169,24 @@ impl Agreement {
         }
     }
 
-    /// The rules of `new` by which a retry would run as a new request, a sentence each. Empty if a
+    /// The rules of `new` by which a retry would run as a new request. Empty if a
     /// gateway with `new` can take over from one with these rules.
-    pub fn conflicts(&self, new: &Self) -> Vec<String> {
+    pub fn conflicts(&self, new: &Self) -> Vec<Conflict> {
         let mut conflicts = Vec::new();
         if self.sample != new.sample {
-            conflicts.push(SECRET_CHANGED.to_owned());
+            conflicts.push(Conflict::new(ConflictKind::Secret, "`key_secret` has changed"));
         }
-        for Conflict { route, changes, successors, .. } in self.route_conflicts(new) {
+        let about = |subject: &str, change: &Conflict| {
+            Conflict::new(change.kind, format!("{subject} {}", change.text))
+        };
+        for RouteConflict { route, changes, successors, .. } in self.route_conflicts(new) {
             let name = &route.name;
-            conflicts.extend(changes.iter().map(|change| format!("route `{name}` {change}")));
+            conflicts
+                .extend(changes.iter().map(|change| about(&format!("route `{name}`"), change)));
             for (successor, changes) in successors.iter().filter(|_| changes.is_empty()) {
                 let successor = &new.routes[*successor].name;
-                let requests = format!("route `{successor}` gets requests of route `{name}`");
-                conflicts.extend(changes.iter().map(|change| format!("{requests} and {change}")));
+                let requests = format!("route `{successor}` gets requests of route `{name}` and");
+                conflicts.extend(changes.iter().map(|change| about(&requests, change)));
             }
         }
         conflicts
@@ -194,7 +198,7 @@ impl Agreement {
             && self.route_conflicts(new).iter().all(|conflict| conflict.changes.is_empty())
     }
 
-    fn route_conflicts<'a>(&'a self, new: &Self) -> Vec<Conflict<'a>> {
+    fn route_conflicts<'a>(&'a self, new: &Self) -> Vec<RouteConflict<'a>> {
         let new_index = index_of(&new.routes);
         let by_name: HashMap<_, _> = new.routes.iter().map(|route| (&route.name, route)).collect();
         // The first `count` routes of `old` were before `route`.
@@ -206,7 +210,7 @@ impl Agreement {
             let successors = successors_of(&keyed, old, count, &new_index).into_iter();
             let successors = successors.map(|index| {
                 let mut changes = keys.changes_for_requests(&new.routes[index]);
-                changes.extend(route.placeholder_change(&new.routes[index]));
+                changes.extend(route.placeholder_change(&new.routes[index]).map(Conflict::other));
                 (index, changes)
             });
             let successors: Vec<_> =
@@ -216,7 +220,7 @@ impl Agreement {
             }
             let earlier = old.overlapping(&keyed).into_iter().take_while(|index| *index < count);
             let earlier = earlier.map(|index| old.at(index).clone()).collect();
-            Some(Conflict { route, keys, earlier, changes, successors })
+            Some(RouteConflict { route, keys, earlier, changes, successors })
         };
         let own_index = index_of(&self.routes);
         let unchanged = self.routes.iter().zip(&new.routes).take_while(|(old, new)| old == new);
@@ -235,9 +239,10 @@ impl Agreement {
     }
 
     /// Reads stored rules, without the routes whose keys have expired by `past`.
-    fn read(stored: &[u8], past: Timestamp) -> Result<Self, Vec<String>> {
+    fn read(stored: &[u8], past: Timestamp) -> Result<Self, Vec<Conflict>> {
         let stored = Self::parse(stored);
-        let mut stored: Self = stored.map_err(|error| vec![format!("unreadable: {error}")])?;
+        let mut stored: Self =
+            stored.map_err(|error| vec![Conflict::other(format!("unreadable: {error}"))])?;
         stored.former.retain(|route| route.expires_at.is_none_or(|expires_at| past < expires_at));
         if let Some(switches) = &mut stored.switches {
             switches.retain(|switch| switch.ends_at().is_none_or(|end| past < end));
@@ -304,7 +309,7 @@ impl KeyRules for Agreement {
         stored: &[u8],
         past: Timestamp,
         now: Timestamp,
-    ) -> Result<Vec<u8>, Vec<String>> {
+    ) -> Result<Vec<u8>, Vec<Conflict>> {
         let stored = Self::read(stored, past)?;
         let own = self.replacing(&stored);
         let conflicts = [stored.conflicts(&own), self.switch_conflicts(&stored)].concat();

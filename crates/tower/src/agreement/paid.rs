@@ -10,7 +10,7 @@ use std::{
 };
 
 use oncegate_core::{BoxError, domain::Timestamp, telemetry::Chain};
-use oncegate_ledger::{Inventory, KeyRules, backend::Backend, conflict::is_about_issuer};
+use oncegate_ledger::{ConflictKind, Inventory, KeyRules, backend::Backend};
 
 use super::{
     Agreement, ROLLING_RESTART,
@@ -204,7 +204,7 @@ impl Agreement {
         }
         let conflicts = self.route_conflicts(next).into_iter().filter(|conflict| {
             let of_successors = conflict.successors.iter().flat_map(|(_, changes)| changes);
-            conflict.changes.iter().chain(of_successors).any(|change| !is_about_issuer(change))
+            conflict.changes.iter().chain(of_successors).any(|it| it.kind != ConflictKind::Issuer)
         });
         let is_remembered = |route: &RouteRules| next.former.iter().any(|old| old.rules == *route);
         let changed = conflicts.map(|conflict| conflict.route);

@@ -10,7 +10,7 @@
 use std::{collections::HashSet, mem, time::Duration};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Finding, KeyRules, unseen::CANNOT_BE_READ};
+use oncegate_ledger::{Conflict, Finding, KeyRules};
 
 use super::{
     Agreement, FormerRoute, ROLLING_RESTART, RouteView,
@@ -146,13 +146,13 @@ impl Agreement {
     }
 
     /// The retired routes of these stored rules that `new` gives up too early, a sentence each.
-    pub(super) fn early_removals(&self, new: &Self) -> Vec<String> {
+    pub(super) fn early_removals(&self, new: &Self) -> Vec<Conflict> {
         let mut waits = self.waits();
         waits.retain(|(route, _)| !new.routes.iter().any(|it| route.gives_the_keys_of(it)));
         let sentences = waits.into_iter().filter_map(|(route, wait)| {
             Some(format!("the retired route `{}` can have keys {}", route.name, wait?))
         });
-        sentences.collect()
+        sentences.map(Conflict::other).collect()
     }
 
     /// Each retired route, with the words for how long it is needed.
@@ -181,20 +181,13 @@ impl Agreement {
 
     /// Shows an operator whether each retired route can be removed.
     pub(super) fn retirements(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
-        let finding = |route: &RouteRules, text: &str| {
-            Finding::ok(format!("retired route `{}`", route.name), text)
-        };
+        let subject = |route: &RouteRules| format!("retired route `{}`", route.name);
+        let finding = |route: &RouteRules, text: &str| Finding::ok(subject(route), text);
         let Ok(stored) = Self::read(stored, past) else {
-            let text = format!(
-                "the ledger {CANNOT_BE_READ} from here; try the removal, because a reload refuses \
-                 it while keys can exist"
-            );
-            return self
-                .routes
-                .iter()
-                .filter(|it| it.is_retired())
-                .map(|it| finding(it, &text))
-                .collect();
+            let text = "the ledger can't be read from here; try the removal, because a reload \
+                        refuses it while keys can exist";
+            let retired = self.routes.iter().filter(|route| route.is_retired());
+            return retired.map(|route| Finding::skipped(subject(route), text)).collect();
         };
         let own = self.replacing(&stored);
         let next = Self { former: stored.former_after(&own, past), ..own };

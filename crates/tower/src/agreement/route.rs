@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Method;
 use oncegate_core::domain::CallerRule;
-use oncegate_ledger::conflict::{ISSUER_CHANGED, NOW_UNPROTECTED, NOW_WATCHES, SCOPE_CHANGED};
+use oncegate_ledger::{Conflict, ConflictKind};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -17,6 +17,9 @@ const ISSUER: &str = "issuer:";
 
 /// Such a webhook has other keys than one with a signature. No verifier has this name.
 const UNVERIFIED: &str = "verifier:(unverified)";
+
+const ISSUER_CHANGED: &str = "has another `issuer`, whose callers could get the stored \
+    responses (a new issuer needs a verifier with a new name)";
 
 /// The parts of a route.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,41 +185,41 @@ impl Keys {
     }
 
     /// What `now` changes for requests with these keys that it takes.
-    pub(super) fn changes_for_requests(&self, now: &RouteRules) -> Vec<String> {
+    pub(super) fn changes_for_requests(&self, now: &RouteRules) -> Vec<Conflict> {
         let mut changes = self.changes(now);
         if changes.is_empty() && !self.methods_lost_at(now).is_empty() {
-            changes.push("has other `methods`".to_owned());
+            changes.push(Conflict::other("has other `methods`"));
         }
         changes
     }
 
     /// What `now` changes about these keys.
-    pub(super) fn changes(&self, now: &RouteRules) -> Vec<String> {
+    pub(super) fn changes(&self, now: &RouteRules) -> Vec<Conflict> {
         let Some(now) = &now.keys else {
-            let lost = if now.watches { NOW_WATCHES } else { NOW_UNPROTECTED };
-            return vec![lost.to_owned()];
+            let lost =
+                if now.watches { "has `mode: watch`" } else { "no longer has `idempotency`" };
+            return vec![Conflict::new(ConflictKind::LostProtection, lost)];
         };
         let other_parts = differ_beside(&[VERIFIER, ISSUER], &self.scope, &now.scope);
         let other_ids = differ_beside(&[ISSUER], &self.scope, &now.scope);
-        let issuer = (!other_ids && self.scope != now.scope).then(|| ISSUER_CHANGED.to_owned());
+        // Before, a request without the header had no key. But a webhook then ignores its header.
+        let other_source =
+            (self.key_from.is_some() || now.is_webhook()) && self.key_from != now.key_from;
+        let other = ConflictKind::Other;
         let fields = [
-            ("has another `header`", self.header_name() != now.header_name()),
-            // Before, a request without the header had no key. But a webhook then ignores its header.
-            (
-                "has another `key.from`",
-                (self.key_from.is_some() || now.is_webhook()) && self.key_from != now.key_from,
-            ),
-            (SCOPE_CHANGED, other_parts),
-            ("has another `verifier`", other_ids && !other_parts),
-            ("has another `namespace`", self.namespace != now.namespace),
-            ("has another `scope_missing`", self.scope_missing != now.scope_missing),
+            (other, "has another `header`", self.header_name() != now.header_name()),
+            (other, "has another `key.from`", other_source),
+            (ConflictKind::Scope, "has another `scope`", other_parts),
+            (other, "has another `verifier`", other_ids && !other_parts),
+            (other, "has another `namespace`", self.namespace != now.namespace),
+            (other, "has another `scope_missing`", self.scope_missing != now.scope_missing),
+            (ConflictKind::Issuer, ISSUER_CHANGED, !other_ids && self.scope != now.scope),
         ];
-        let changed = fields.into_iter().filter(|(_, changed)| *changed);
+        let changed = fields.into_iter().filter(|(.., changed)| *changed);
         changed
-            .map(|(change, _)| change.to_owned())
-            .chain(issuer)
-            .chain(self.client_key_change(now))
-            .chain(self.keyless_change(now))
+            .map(|(kind, change, _)| Conflict::new(kind, change))
+            .chain(self.client_key_change(now).map(Conflict::other))
+            .chain(self.keyless_change(now).map(Conflict::other))
             .collect()
     }
 }

@@ -6,12 +6,12 @@
 use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Basis, Finding, Generation, KeyRules, MAX_RULES_BYTES};
+use oncegate_ledger::{Basis, Conflict, Finding, Generation, KeyRules, MAX_RULES_BYTES};
 use parking_lot::Mutex;
 
 use super::{
-    Agreement, Conflict, added::Delays, census::UnknownKeys, disputed::disputes_at, short_digest,
-    switch::ActiveIds,
+    Agreement, RouteConflict, added::Delays, census::UnknownKeys, disputed::disputes_at,
+    short_digest, switch::ActiveIds,
 };
 use crate::routing::Disputes;
 
@@ -24,7 +24,7 @@ pub struct SharedRules {
     own: Agreement,
     disputes: Disputes,
     /// The conflicts with the stored rules. `None` until the ledger has accepted this gateway.
-    conflicts: Mutex<Option<Vec<String>>>,
+    conflicts: Mutex<Option<Vec<Conflict>>>,
     delays: Mutex<Delays>,
     rollout: Rollout,
 }
@@ -65,7 +65,7 @@ impl SharedRules {
 
     /// Whether these rules are from before a route was added, or continue such rules. Other conflicts
     /// are likely a mistake, and refusing the configuration does less harm than refusing payments.
-    fn is_rollback(&self, own: &Agreement, stored: &Agreement, conflicts: &[String]) -> bool {
+    fn is_rollback(&self, own: &Agreement, stored: &Agreement, conflicts: &[Conflict]) -> bool {
         let accepted: HashSet<_> = stored.conflicts(stored).into_iter().collect();
         // A conflict that the ledger has accepted stops no gateway, or none could ever restart.
         let may_add_conflicts = self.rollout != Rollout::Rolling || self.conflicts.lock().is_some();
@@ -95,7 +95,7 @@ impl KeyRules for SharedRules {
         text: &[u8],
         past: Timestamp,
         now: Timestamp,
-    ) -> Result<Vec<u8>, Vec<String>> {
+    ) -> Result<Vec<u8>, Vec<Conflict>> {
         let stored = Agreement::read(text, past)?;
         let (own, of_switches) = (self.own.replacing(&stored), self.own.switch_conflicts(&stored));
         let mut conflicts = stored.conflicts(&own);
@@ -129,7 +129,7 @@ impl KeyRules for SharedRules {
         let Ok(stored) = Agreement::read(stored, past) else { return };
         let own = self.own.replacing(&stored);
         let mut disputes = vec![Vec::new(); own.routes.len()];
-        for Conflict { route, keys, earlier, successors, .. } in stored.route_conflicts(&own) {
+        for RouteConflict { route, keys, earlier, successors, .. } in stored.route_conflicts(&own) {
             for (successor, _) in successors {
                 disputes[successor].extend(disputes_at(
                     &own.routes[successor],
@@ -147,7 +147,7 @@ impl KeyRules for SharedRules {
         *conflicts = Some([stored.conflicts(&own), self.own.switch_conflicts(&stored)].concat());
     }
 
-    fn open_conflicts(&self) -> Vec<String> {
+    fn open_conflicts(&self) -> Vec<Conflict> {
         self.conflicts.lock().clone().unwrap_or_default()
     }
 

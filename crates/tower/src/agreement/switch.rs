@@ -11,7 +11,7 @@ use std::{
 };
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Basis, Finding, Generation, KeyRules, Side, conflict::NEEDS_BOTH_VALUES};
+use oncegate_ledger::{Basis, Conflict, ConflictKind, Finding, Generation, KeyRules, Side};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -194,8 +194,8 @@ impl Agreement {
         self.switches = Some(switches);
     }
 
-    /// The routes that would not find the keys from before a switch, a sentence each.
-    pub(super) fn switch_conflicts(&self, stored: &Self) -> Vec<String> {
+    /// The routes that would not find the keys from before a switch.
+    pub(super) fn switch_conflicts(&self, stored: &Self) -> Vec<Conflict> {
         let of_webhooks = self.webhook_conflicts(stored);
         if stored.switches.is_none() {
             return of_webhooks;
@@ -204,16 +204,17 @@ impl Agreement {
         let conflicts = self.bases().into_iter().flatten().filter_map(|basis| {
             let switch = ids.switches_of(&basis).find(|switch| !switch.is_known_to(&basis))?;
             let wait = self.wait_for(stored, switch);
-            Some(format!(
-                "route `{}` has keys from before and after a change, so it {NEEDS_BOTH_VALUES} {wait}",
+            let text = format!(
+                "route `{}` has keys from before and after a change, so it needs both values {wait}",
                 basis.route
-            ))
+            );
+            Some(Conflict::new(ConflictKind::NeedsBothValues, text))
         });
         conflicts.chain(of_webhooks).chain(self.order_conflicts(stored, &ids)).collect()
     }
 
     /// `client_key: ignore` renames the ids of a route, which would hide a switch under their old name.
-    fn order_conflicts(&self, stored: &Self, ids: &ActiveIds) -> Vec<String> {
+    fn order_conflicts(&self, stored: &Self, ids: &ActiveIds) -> Vec<Conflict> {
         let conflicts = self.bases().into_iter().enumerate().filter_map(|(at, basis)| {
             let basis = basis.filter(|own| !names(own).any(|name| ids.active.contains(name)))?;
             self.routes[at].keys.as_ref().filter(|keys| keys.ignores_client_key())?;
@@ -224,11 +225,11 @@ impl Agreement {
             let (route, wait) = (&basis.route, self.wait_for(stored, switch));
             Some(format!("route `{route}` changes its ids, so it can't add `client_key` {wait}"))
         });
-        conflicts.collect()
+        conflicts.map(Conflict::other).collect()
     }
 
     /// A webhook with `key.from` ignores the key header, also under a previous scope that is no webhook's.
-    fn webhook_conflicts(&self, stored: &Self) -> Vec<String> {
+    fn webhook_conflicts(&self, stored: &Self) -> Vec<Conflict> {
         let Some(previous) = &self.previous else { return Vec::new() };
         let drops_header = |at: &usize| {
             let keys = self.routes[*at].keys.as_ref().zip(previous.routes[*at].keys.as_ref());
@@ -244,7 +245,9 @@ impl Agreement {
             );
         }
         let names = routes.into_iter().map(|at| &self.routes[at].name);
-        names.map(|name| format!("route `{name}` has another `key.from`")).collect()
+        names
+            .map(|name| Conflict::other(format!("route `{name}` has another `key.from`")))
+            .collect()
     }
 
     /// In a rebind, a switch that these rules want stays made, or the old file would be accepted again.

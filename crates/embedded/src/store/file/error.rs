@@ -35,7 +35,7 @@ pub enum OpenError {
     Corrupt { path: PathBuf, reason: String },
     /// Each of `conflicts` names a setting.
     #[error("{}", oncegate_ledger::disagreement(Some(.path.as_path()), .conflicts, oncegate_ledger::REBIND_COMMAND))]
-    Keys { path: PathBuf, conflicts: String },
+    Keys { path: PathBuf, conflicts: Vec<oncegate_ledger::Conflict> },
     #[error("{path} cannot be opened{}", advice(.source))]
     Io {
         path: PathBuf,

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
-    Basis, Begin, Begun, Candidates, CurrentRules, Generation, KeyRules, Ledger as _, Side,
-    Takeover,
+    Basis, Begin, Begun, Candidates, Conflict, CurrentRules, Generation, KeyRules, Ledger as _,
+    Side, Takeover,
     stored_rules::lacks_active_id,
     suite::requests::{owner, request, unknown},
 };
@@ -176,7 +176,7 @@ impl KeyRules for Rules {
         OLD.into()
     }
 
-    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<String>> {
+    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<Conflict>> {
         Ok(stored.to_vec())
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{
-    CurrentRules, KeyRules, Ledger,
+    Conflict, CurrentRules, KeyRules, Ledger,
     suite::requests::{answer, begin, completed, owner, request},
 };
 use tokio::time::{sleep, timeout};
@@ -40,9 +40,9 @@ impl KeyRules for Rules {
         stored: &[u8],
         _past: Timestamp,
         _now: Timestamp,
-    ) -> Result<Vec<u8>, Vec<String>> {
+    ) -> Result<Vec<u8>, Vec<Conflict>> {
         if *self == Self::Conflicting && stored == Self::Stored.text() {
-            return Err(vec!["a retry would get another key".to_owned()]);
+            return Err(vec![Conflict::other("a retry would get another key")]);
         }
         Ok(stored.to_vec())
     }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
-    Basis, Candidates, Generation, KeyRules, Ledger as _, Side,
+    Basis, Candidates, Conflict, Generation, KeyRules, Ledger as _, Side,
     suite::requests::{UNKNOWN, answer, completed, executing, owner, request, takeover},
 };
 use tokio::time::{sleep, timeout};
@@ -164,7 +164,7 @@ impl KeyRules for Switched {
         b"switched".to_vec()
     }
 
-    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<String>> {
+    fn replace(&self, stored: &[u8], _: Timestamp, _: Timestamp) -> Result<Vec<u8>, Vec<Conflict>> {
         Ok(stored.to_vec())
     }
 
