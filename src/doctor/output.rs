@@ -11,7 +11,7 @@ use crate::config::{Report, Setup};
 pub(crate) fn report(findings: &[Finding]) -> Report {
     let width = findings.iter().map(|finding| finding.subject.chars().count()).max();
     let width = width.unwrap_or_default();
-    let line = |Finding { severity, subject, detail }: &Finding| {
+    let line = |Finding { severity, subject, detail, .. }: &Finding| {
         // Text from a server can contain line breaks and colours.
         let detail: String = detail.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         format!("{severity:4}  {subject:width$}  {detail}\n")

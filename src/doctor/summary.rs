@@ -1,9 +1,6 @@
 //! Writes the last line of `oncegate doctor`, which counts what its findings leave to do.
 
-use oncegate_ledger::{
-    Finding, Severity,
-    unseen::{SETTINGS, SKIPPED},
-};
+use oncegate_ledger::{Finding, Severity};
 
 /// It only counts, and never says that all is well, because `doctor` can't see everything.
 pub(crate) fn summary(findings: &[Finding]) -> String {
@@ -12,30 +9,15 @@ pub(crate) fn summary(findings: &[Finding]) -> String {
         "{}, {}, and {} that you must check yourself",
         counted(graded(Severity::Fail), "failure"),
         counted(graded(Severity::Warn), "warning"),
-        counted(findings.iter().map(unseen_settings).sum(), "setting"),
+        counted(findings.iter().map(|it| it.unseen_settings).sum(), "setting"),
     );
-    if let Some(subjects) = subjects(findings, |finding| unseen_settings(finding) > 0) {
+    if let Some(subjects) = subjects(findings, |finding| finding.unseen_settings > 0) {
         line.extend([" (see ", &subjects, ")"]);
     }
-    if let Some(subjects) = subjects(findings, is_skipped) {
+    if let Some(subjects) = subjects(findings, |finding| finding.is_skipped) {
         line.extend(["; not examined: ", &subjects]);
     }
     line + "\n"
-}
-
-/// The remedy of a failure can have the same words, but that line is already counted as a task.
-fn unseen_settings(finding: &Finding) -> usize {
-    if finding.severity == Severity::Fail {
-        return 0;
-    }
-    let clauses = finding.detail.split("; ");
-    let tasks = clauses.filter(|clause| SETTINGS.iter().any(|words| clause.contains(words)));
-    // A clause with several settings writes each as `name=value`.
-    tasks.map(|clause| clause.matches('=').count().max(1)).sum()
-}
-
-fn is_skipped(finding: &Finding) -> bool {
-    finding.severity == Severity::Ok && SKIPPED.iter().any(|words| finding.detail.contains(words))
 }
 
 /// The subjects of the chosen findings. `None` if there is none.
@@ -52,17 +34,35 @@ fn counted(count: usize, noun: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use oncegate_embedded::{Embedded, Settings, examine};
+    use oncegate_ledger::Ledger;
+
     use super::*;
+
+    #[tokio::test]
+    async fn the_name_of_the_ledgers_folder_changes_no_count() {
+        for name in ["check for a=b c=d", "so not opened"] {
+            let folder = tempfile::tempdir().unwrap();
+            std::fs::create_dir(folder.path().join(name)).unwrap();
+            let settings = Settings::file(folder.path().join(name).join("ledger"));
+            Embedded::open(&settings).unwrap().close().await;
+
+            let findings = examine(&settings);
+
+            assert!(findings[0].detail.contains(name), "{findings:?}");
+            assert_eq!(
+                summary(&findings),
+                "0 failures, 0 warnings, and 0 settings that you must check yourself\n"
+            );
+        }
+    }
 
     #[test]
     fn a_task_in_a_line_of_ok_is_counted() {
         let findings = [
             Finding::ok("root", "can be written to"),
-            Finding::ok(
-                "election",
-                "initLimit=10 is enough; check that a is set; check for b=1 and c=2",
-            ),
-            Finding::warn("autopurge", "is large; check that d=1"),
+            Finding::ok("election", "check for a, b and c").with_unseen_settings(3),
+            Finding::warn("autopurge", "is large; check that d=1").with_unseen_settings(1),
             Finding::fail("server", "sent nonsense; check that only this ledger uses the prefix"),
             Finding::fail("session", "none"),
         ];
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_ledger_that_was_not_opened_is_named() {
-        let findings = [Finding::ok("ledger", "in use by a running process, so not opened")];
+        let findings = [Finding::skipped("ledger", "in use by a running process, so not opened")];
         assert_eq!(
             summary(&findings),
             "0 failures, 0 warnings, and 0 settings that you must check yourself; not examined: ledger\n"

@@ -1,6 +1,6 @@
 //! Checks the ledger's file without opening it as a ledger.
 
-use oncegate_ledger::{Finding, transfer::marked, unseen::SO_NOT_OPENED};
+use oncegate_ledger::{Finding, transfer::marked};
 
 use super::{
     Durability, OpenError, Settings,
@@ -23,7 +23,7 @@ pub fn examine(settings: &Settings) -> Vec<Finding> {
             Finding::ok(subject, format!("{file}: {bytes} bytes, can be opened"))
         }
         Ok(Check::InUse) => {
-            Finding::ok(subject, format!("{file}: in use by a running process, {SO_NOT_OPENED}"))
+            Finding::skipped(subject, format!("{file}: in use by a running process, so not opened"))
         }
         Ok(Check::Missing) => {
             let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());

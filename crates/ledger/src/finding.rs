@@ -10,6 +10,10 @@ pub struct Finding {
     pub subject: String,
     /// What was found and, unless all is well, what to do about it.
     pub detail: String,
+    /// How many settings the detail asks the user to check, because `doctor` can't see them.
+    pub unseen_settings: usize,
+    /// Whether the grade is `ok` only because the subject was not examined.
+    pub is_skipped: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +41,17 @@ impl Finding {
     }
 
     pub fn new(severity: Severity, subject: impl Into<String>, detail: impl Into<String>) -> Self {
-        Self { severity, subject: subject.into(), detail: detail.into() }
+        let (subject, detail) = (subject.into(), detail.into());
+        Self { severity, subject, detail, unseen_settings: 0, is_skipped: false }
+    }
+
+    pub fn skipped(subject: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self { is_skipped: true, ..Self::ok(subject, detail) }
+    }
+
+    #[must_use]
+    pub fn with_unseen_settings(self, unseen_settings: usize) -> Self {
+        Self { unseen_settings, ..self }
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use oncegate_core::domain::{KeyId, Record, Timestamp};
 
-use super::{Finding, unseen::COMPARE_THAT_WITH};
+use super::Finding;
 
 /// The completed keys with the lowest ids.
 #[derive(Debug)]
@@ -120,7 +120,8 @@ impl Forecast {
             size(bytes)
         );
         let Some(room) = capacity.bytes.map(|bytes| bytes as f64) else {
-            return Finding::ok(SUBJECT, format!("{found}; {COMPARE_THAT_WITH} {name}"));
+            return Finding::ok(SUBJECT, format!("{found}; compare that with {name}"))
+                .with_unseen_settings(1);
         };
         let found = format!("{found}, and {name} has room for {}", size(room));
         if bytes > room * NEARLY_FULL {

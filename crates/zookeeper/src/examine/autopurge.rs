@@ -2,7 +2,7 @@
 //!
 //! No command shows `autopurge.purgeInterval`, but `conf` shows the sizes of the folders.
 
-use oncegate_ledger::{Finding, unseen::CHECK_THAT};
+use oncegate_ledger::Finding;
 
 use super::reports::{Reports, Seen, Word};
 use crate::session::ask::{number, value};
@@ -37,11 +37,9 @@ pub(super) fn finding(reports: &Reports, node_bytes: u64) -> Finding {
     let size = |folder: &Folder| {
         format!("a server's {} has {} MiB", folder.setting, folder.bytes.div_ceil(1 << 20))
     };
-    let advice = format!(
-        "{CHECK_THAT} each server has autopurge.purgeInterval=1, which doctor can't see; without \
-         it, the disk fills up"
-    );
-    match (worst, gap) {
+    let advice = "check that each server has autopurge.purgeInterval=1, which doctor can't see; \
+                  without it, the disk fills up";
+    let finding = match (worst, gap) {
         (Some(worst), _) if is_too_large(worst) => {
             let nodes = node_bytes.div_ceil(1 << 20);
             let reason = format!("which is many times the {nodes} MiB of its nodes");
@@ -52,7 +50,8 @@ pub(super) fn finding(reports: &Reports, node_bytes: u64) -> Finding {
             let gap = gap.unwrap_or_else(|| "no server reports them".to_owned());
             Finding::warn(SUBJECT, format!("the folders were not seen, because {gap}; {advice}"))
         }
-    }
+    };
+    finding.with_unseen_settings(1)
 }
 
 /// Without `dataLogDir`, a server reports the same folder twice.

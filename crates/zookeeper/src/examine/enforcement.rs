@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncegate_core::{domain::random_id, telemetry::ensemble::OperationMetrics};
-use oncegate_ledger::{Severity, unseen::CHECK_THAT};
+use oncegate_ledger::Finding;
 use tokio::time::timeout;
 use zookeeper_client::{Acl, AuthId, CreateMode, Error, Permission};
 
@@ -17,7 +17,7 @@ use crate::{
 
 impl Examination<'_> {
     /// Judges a root whose `acl` names only `owners`. Each server has its own `skipACL`, so each is tried.
-    pub(super) async fn enforcement(&self, acl: &[Acl], owners: &str) -> (Severity, String) {
+    pub(super) async fn enforcement(&self, acl: &[Acl], owners: &str) -> Finding {
         // A connection has these identities even without a login.
         let needs_login = !acl.iter().any(|entry| ["x509", "ip"].contains(&entry.scheme()));
         let (limit, mut open, mut untested) = (self.settings.timeout, Vec::new(), Vec::new());
@@ -43,13 +43,14 @@ impl Examination<'_> {
             )
         } else if !untested.is_empty() {
             format!(
-                "that could not be tested at {}; {CHECK_THAT} skipACL is off",
+                "that could not be tested at {}; check that skipACL is off",
                 untested.join(", ")
             )
         } else {
-            return (Severity::Ok, format!("the root is closed to others: {owners}"));
+            return Finding::ok("access", format!("the root is closed to others: {owners}"));
         };
-        (Severity::Warn, format!("the root allows only {owners}, but {trouble}"))
+        Finding::warn("access", format!("the root allows only {owners}, but {trouble}"))
+            .with_unseen_settings(usize::from(open.is_empty()))
     }
 
     /// Reads the root without a login. `None` if the server gives no such session.

@@ -8,7 +8,7 @@
 )]
 
 use oncegate_ledger::{
-    Finding,
+    Finding, Severity,
     forecast::{Capacity, Forecast, NEARLY_FULL},
 };
 
@@ -132,7 +132,8 @@ impl Heaps {
         };
         let finding = found.finding(KEY_OVERHEAD, Capacity { name, bytes });
         if bytes.is_none() && found.bytes(KEY_OVERHEAD) > LARGE as f64 {
-            return Finding::warn(finding.subject, format!("{}, and {WRITE_IT}", finding.detail));
+            let detail = format!("{}, and {WRITE_IT}", finding.detail);
+            return Finding { severity: Severity::Warn, detail, ..finding };
         }
         finding
     }

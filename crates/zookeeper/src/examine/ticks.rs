@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_ledger::{Severity, unseen::CHECK_THAT};
+use oncegate_ledger::{Finding, Severity};
 
 use super::{
     Examination, Session, Terms,
@@ -38,8 +38,7 @@ impl Examination<'_> {
             self.push(Severity::Warn, "session", detail);
         }
         self.same_timeouts();
-        let (severity, detail) = judge(&reports.read(Word::Conf, Ticks::read), terms);
-        self.push(severity, "ticks", detail);
+        self.findings.push(judge(&reports.read(Word::Conf, Ticks::read), terms));
     }
 
     /// A session that moves to another server gets that server's timeout.
@@ -60,7 +59,8 @@ impl Examination<'_> {
     }
 }
 
-fn judge(seen: &Seen<Ticks>, terms: Terms) -> (Severity, String) {
+fn judge(seen: &Seen<Ticks>, terms: Terms) -> Finding {
+    const SUBJECT: &str = "ticks";
     let known = &seen.values;
     let longest = known.iter().map(|ticks| ticks.tick).max().unwrap_or_default();
     if longest > terms.tick {
@@ -69,15 +69,15 @@ fn judge(seen: &Seen<Ticks>, terms: Terms) -> (Severity, String) {
              would end too late; set it to {longest:?}",
             terms.tick
         );
-        return (Severity::Fail, detail);
+        return Finding::fail(SUBJECT, detail);
     }
     if let Some(gap) = &seen.gap {
         let detail = format!(
-            "{CHECK_THAT} the servers' tickTime is not above ledger.zookeeper.tick_time ({:?}); it was \
+            "check that the servers' tickTime is not above ledger.zookeeper.tick_time ({:?}); it was \
              not seen, because {gap}",
             terms.tick
         );
-        return (Severity::Warn, detail);
+        return Finding::warn(SUBJECT, detail).with_unseen_settings(1);
     }
     if longest < terms.tick {
         let detail = format!(
@@ -85,27 +85,27 @@ fn judge(seen: &Seen<Ticks>, terms: Terms) -> (Severity, String) {
              earlier than they need to; set it to {longest:?}",
             terms.tick
         );
-        return (Severity::Warn, detail);
+        return Finding::warn(SUBJECT, detail);
     }
     let stale =
         known.iter().filter_map(|ticks| Some(ticks.tick.saturating_mul(ticks.sync_limit?))).max();
     match stale {
-        Some(stale) if stale > terms.timeout => (
-            Severity::Warn,
+        Some(stale) if stale > terms.timeout => Finding::warn(
+            SUBJECT,
             format!(
                 "tickTime {longest:?}, but a server that lost its leader goes on serving for {stale:?} \
                  (syncLimit). Sessions on it expire before they can move to another server; lower \
                  syncLimit or raise ledger.zookeeper.session_timeout"
             ),
         ),
-        Some(stale) => (
-            Severity::Ok,
+        Some(stale) => Finding::ok(
+            SUBJECT,
             format!(
                 "tickTime {longest:?}; a server that lost its leader goes on serving for {stale:?}, \
                  within the session's timeout"
             ),
         ),
-        None => (Severity::Ok, format!("tickTime {longest:?}")),
+        None => Finding::ok(SUBJECT, format!("tickTime {longest:?}")),
     }
 }
 
@@ -133,7 +133,7 @@ mod tests {
     fn severity_of(answers: &[&str]) -> Severity {
         let answers: Vec<_> =
             (1..).zip(answers).map(|(it, text)| (it, Word::Conf, *text)).collect();
-        judge(&Reports::of(&answers).read(Word::Conf, Ticks::read), TERMS).0
+        judge(&Reports::of(&answers).read(Word::Conf, Ticks::read), TERMS).severity
     }
 
     #[test]

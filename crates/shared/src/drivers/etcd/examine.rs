@@ -1,6 +1,6 @@
 //! Checks each member of etcd for `oncegate doctor`.
 
-use oncegate_ledger::{Finding, unseen::CHECK_THAT};
+use oncegate_ledger::Finding;
 
 use super::{
     Settings,
@@ -118,8 +118,8 @@ async fn compaction(settings: &Settings, link: &mut Link) -> Result<Finding, Sto
         }
         Err(refusal) => Err(refusal.explained(&link.host)),
         Ok(reply) if reply.header.revision < MIN_REVISIONS_TO_COMPACT => {
-            let detail = format!("none yet; {CHECK_THAT} --auto-compaction-retention is set");
-            Ok(Finding::ok(subject, detail))
+            let detail = "none yet; check that --auto-compaction-retention is set";
+            Ok(Finding::ok(subject, detail).with_unseen_settings(1))
         }
         Ok(reply) => Ok(Finding::warn(
             subject,

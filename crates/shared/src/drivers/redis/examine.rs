@@ -1,6 +1,6 @@
 //! Checks each Redis server for `oncegate doctor`.
 
-use oncegate_ledger::{Finding, unseen::CHECK_THAT};
+use oncegate_ledger::Finding;
 
 use super::{Durability, Settings, info::Info, link::Link};
 use crate::{
@@ -46,13 +46,9 @@ pub(super) async fn examine(settings: &Settings) -> Vec<Finding> {
         )),
     }
     if settings.durability == Durability::Unchecked {
-        findings.push(Finding::warn(
-            "durability",
-            format!(
-                "ledger.redis.durability is `unchecked`, so a crash can lose keys; {CHECK_THAT} the \
-                 servers sync each write and evict nothing"
-            ),
-        ));
+        let detail = "ledger.redis.durability is `unchecked`, so a crash can lose keys; check that the \
+                      servers sync each write and evict nothing";
+        findings.push(Finding::warn("durability", detail).with_unseen_settings(1));
     }
     findings
 }

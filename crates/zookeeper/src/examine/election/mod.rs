@@ -10,10 +10,7 @@ mod tests;
 
 use std::time::Duration;
 
-use oncegate_ledger::{
-    Finding,
-    unseen::{AND_WAS_NOT_SEEN, CHECK_FOR, CHECK_THAT},
-};
+use oncegate_ledger::Finding;
 
 use super::{
     counters::{Nodes, snapshot_time},
@@ -42,6 +39,16 @@ const SLOW: Speed = Speed { nodes_per_second: 200_000.0, bytes_per_second: 125_0
 
 /// The most that the votes and the reconnections usually add to the snapshot.
 const VOTING_SECONDS: f64 = 2.0;
+
+/// The settings that matter for an election, and that no server reports. Without the last two, a follower
+/// tries a new leader for only 0.4 s. So the higher `initLimit` is, the more they matter.
+const UNSEEN: &str = "a long transaction log adds to the pause, so check that each server has \
+    txnLogSizeLimitInKb, which doctor can't see; also check for leader.maxTimeToWaitForEpoch=2000 \
+    and leaderConnectDelayDuringRetryMs=1000, or a new leader that is a moment late stops all \
+    writes for the whole initLimit";
+
+/// How many settings [`UNSEEN`] names.
+const UNSEEN_SETTINGS: usize = 3;
 
 /// How fast a server writes a snapshot.
 struct Speed {
@@ -108,25 +115,10 @@ pub(super) fn finding(ledger: &Ledger<'_>, reports: &Reports) -> Finding {
         let Limit { ticks, .. } = limit;
         parts.push(format!("initLimit={ticks} allows {:.0} s, which is enough", limit.seconds()));
     }
-    parts.extend(unseen_settings());
+    parts.push(UNSEEN.to_owned());
     let detail = parts.join("; ");
-    if is_ok { Finding::ok(SUBJECT, detail) } else { Finding::warn(SUBJECT, detail) }
-}
-
-/// The settings that matter for an election, and that no server reports.
-fn unseen_settings() -> [String; 2] {
-    let log_limit = format!(
-        "a long transaction log adds to the pause, so {CHECK_THAT} each server has \
-         txnLogSizeLimitInKb, which doctor can't see"
-    );
-    // Without these settings, a follower tries a new leader for only 0.4 s. So the higher `initLimit` is,
-    // the more they matter.
-    let late_leader = format!(
-        "also {CHECK_FOR} leader.maxTimeToWaitForEpoch=2000 and \
-         leaderConnectDelayDuringRetryMs=1000, or a new leader that is a moment late stops all \
-         writes for the whole initLimit"
-    );
-    [log_limit, late_leader]
+    let finding = if is_ok { Finding::ok(SUBJECT, detail) } else { Finding::warn(SUBJECT, detail) };
+    finding.with_unseen_settings(UNSEEN_SETTINGS + usize::from(limits.gap.is_some()))
 }
 
 /// Lists the reasons why an election may not end.
@@ -143,7 +135,7 @@ fn doubts(limits: &Seen<Limit>, needed_seconds: f64, heaps: &Heaps) -> Vec<Strin
     }
     if let Some(gap) = &limits.gap {
         doubts.push(format!(
-            "initLimit times tickTime must be at least {:.0} s, {AND_WAS_NOT_SEEN}, because {gap}",
+            "initLimit times tickTime must be at least {:.0} s, and was not seen, because {gap}",
             needed_seconds.ceil()
         ));
     }
