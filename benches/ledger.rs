@@ -154,6 +154,7 @@ fn request(number: u64) -> Begin {
             gateway: "gateway-1-5f3c".into(),
             request_id: "0192e4a6-5bd4-7c3e-8f9a-1b2c3d4e5f60".into(),
             trace: None,
+            link: None,
         },
         client_request: None,
         annex: None,
@@ -164,6 +165,8 @@ fn request(number: u64) -> Begin {
         settles_within: None,
         takeover: Takeover::Never,
         wait_until: None,
+        arrived_at: None,
+        is_caller_over_limit: false,
         observer: None,
     }
 }
@@ -172,12 +175,11 @@ fn answer() -> StoredResponse {
     let mut headers = HeaderMap::new();
     headers.insert("content-type", HeaderValue::from_static("application/json"));
     headers.insert("location", HeaderValue::from_static("/v1/charges/ch_3MmlLrLkdIwHu7ix0snN0B15"));
-    StoredResponse {
-        status: StatusCode::CREATED,
-        reason: None,
+    StoredResponse::new(
+        StatusCode::CREATED,
         headers,
-        body: StoredBody::Kept(Bytes::from_static(&[b'x'; 400])),
-    }
+        StoredBody::Kept(Bytes::from_static(&[b'x'; 400])),
+    )
 }
 
 /// The processor time of this process, in seconds.

@@ -106,7 +106,7 @@ async fn try_until_begun(
                         }
                         if core.room.is_nearly_full()
                             && opening.is_first()
-                            && request.is_caller_over_limit()
+                            && request.is_caller_over_limit
                         {
                             return Err(caller_limit::REFUSAL);
                         }

@@ -7,23 +7,10 @@ use oncegate_core::domain::Cause;
 use super::requests::{
     answer, begin, completed, executing, other, owner, request, takeover, unknown,
 };
-use crate::{Begin, Begun, Ledger, LockPlace, Observer, caller_limit::REFUSAL};
-
-#[derive(Debug)]
-struct OverLimit;
-
-impl Observer for OverLimit {
-    fn queued(&self, _: &LockPlace) {}
-
-    fn woken(&self, _: &LockPlace) {}
-
-    fn is_caller_over_limit(&self) -> bool {
-        true
-    }
-}
+use crate::{Begin, Begun, Ledger, caller_limit::REFUSAL};
 
 fn over_limit(request: Begin) -> Begin {
-    Begin { observer: Some(Arc::new(OverLimit)), ..request }
+    Begin { is_caller_over_limit: true, ..request }
 }
 
 /// Checks a ledger whose store is not nearly full.

@@ -38,6 +38,7 @@ pub fn request(key: u8) -> Begin {
             gateway: "gateway-1".into(),
             request_id: "request-1".into(),
             trace: None,
+            link: None,
         },
         client_request: Some(Arc::new(ClientRequest {
             method: "POST".into(),
@@ -49,6 +50,8 @@ pub fn request(key: u8) -> Begin {
         settles_within: None,
         takeover: Takeover::Never,
         wait_until: None,
+        arrived_at: None,
+        is_caller_over_limit: false,
         observer: None,
     }
 }
@@ -93,12 +96,11 @@ pub fn answer(body: &'static str) -> StoredResponse {
     headers.append("x-note", HeaderValue::from_bytes(b"caf\xe9").unwrap());
     headers.append("location", HeaderValue::from_static("/v1/charges/1"));
     headers.append("x-note", HeaderValue::from_static("second"));
-    StoredResponse {
-        status: StatusCode::CREATED,
-        reason: None,
+    StoredResponse::new(
+        StatusCode::CREATED,
         headers,
-        body: StoredBody::Kept(Bytes::from_static(body.as_bytes())),
-    }
+        StoredBody::Kept(Bytes::from_static(body.as_bytes())),
+    )
 }
 
 #[track_caller]

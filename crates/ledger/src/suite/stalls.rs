@@ -9,7 +9,7 @@ use super::{
     operator::{OperatorHarness, start},
     requests::{answer, begin, completed, executing, owner, patient, unknown},
 };
-use crate::{Begin, Ledger, LockPlace, Observer};
+use crate::{Begin, Ledger};
 
 /// A harness whose store can hang.
 pub trait StallHarness: OperatorHarness {
@@ -17,10 +17,6 @@ pub trait StallHarness: OperatorHarness {
     /// when the ledger works again.
     fn stalled(&self, write: impl Future<Output = ()> + Send) -> impl Future<Output = ()> + Send;
 }
-
-/// Knows when a request has arrived.
-#[derive(Debug)]
-struct Arrival(Instant);
 
 pub const STALL: Duration = Duration::from_secs(35);
 pub const WINDOW: Duration = Duration::from_secs(30);
@@ -44,7 +40,7 @@ pub fn form() -> Begin {
 
 /// A form that arrives now, however late it reaches the ledger.
 pub fn click() -> Begin {
-    Begin { observer: Some(Arc::new(Arrival(Instant::now()))), ..form() }
+    Begin { arrived_at: Some(Instant::now()), ..form() }
 }
 
 /// A form whose unknown outcome would block equal ones for this long.
@@ -143,14 +139,4 @@ async fn is_replayed_for_its_window<H: StallHarness>(harness: H) {
 /// The next gateway has not seen the stall.
 async fn restarted<H: StallHarness>(harness: H) -> H {
     if harness.is_durable() { harness.restart().await } else { harness }
-}
-
-impl Observer for Arrival {
-    fn queued(&self, _: &LockPlace) {}
-
-    fn woken(&self, _: &LockPlace) {}
-
-    fn waited(&self) -> Duration {
-        self.0.elapsed()
-    }
 }

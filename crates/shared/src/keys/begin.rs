@@ -140,7 +140,7 @@ async fn look_at(
 ) -> Result<Step, Interrupted> {
     let (core, request) = (look.core, visit.request);
     let name = rows::key_name(&request.key);
-    let refuses_new_key = request.is_caller_over_limit() && core.is_nearly_full();
+    let refuses_new_key = request.is_caller_over_limit && core.is_nearly_full();
     let row = if visit.is_active && !refuses_new_key {
         match write(look, request, (Opening::first(request), Expect::Absent), patience).await? {
             Written::Ours(hold) => return Ok(Step::Done(Begun::Owner(hold))),

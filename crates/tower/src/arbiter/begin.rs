@@ -52,12 +52,13 @@ impl Arbiter {
         }
         // An alias can be new although its key exists, so only the key is refused. That frees the alias again.
         let is_over_limit = !call.is_alias() && self.0.caller_limit.is_exceeded_by(call);
-        let queue = QueueWait::new(call, is_over_limit);
-        let previous =
-            call.previous().map(|previous| (previous, QueueWait::new(previous, is_over_limit)));
+        let queue = QueueWait::new(call);
+        let previous = call.previous().map(|previous| (previous, QueueWait::new(previous)));
         let candidates = Candidates {
-            current: request(call, call, &queue),
-            previous: previous.as_ref().map(|(own, queue)| request(own, call, queue)),
+            current: request(call, call, &queue, is_over_limit),
+            previous: previous
+                .as_ref()
+                .map(|(own, queue)| request(own, call, queue, is_over_limit)),
             basis: call.basis.clone(),
         };
         let started = Instant::now();
@@ -122,8 +123,12 @@ fn shutting_down() -> LedgerError {
 
 /// Builds the request to the ledger. `call` is `current`, or the same request under its id by the previous
 /// key rules.
-fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Begin {
-    let link = current.link.as_deref();
+fn request(
+    call: &KeyedCall,
+    current: &KeyedCall,
+    queue: &Arc<QueueWait>,
+    is_caller_over_limit: bool,
+) -> Begin {
     // An alias is never probed or resent, so its intent needs no copy of the request.
     let keyed = Some(call).filter(|_| !current.is_alias());
     Begin {
@@ -133,13 +138,15 @@ fn request(call: &KeyedCall, current: &KeyedCall, queue: &Arc<QueueWait>) -> Beg
             outline: Some(call.subject.outline(&call.fingerprint.recipe)),
             ..call.fingerprint.clone()
         },
-        origin: link.map_or_else(|| call.origin.clone(), |link| link.add_to(&call.origin)),
+        origin: current.origin.clone(),
         client_request: keyed.and_then(client_request),
         annex: keyed.and_then(annex),
         retention: call.policy.retention,
         settles_within: call.policy.settles_within.or(current.pauses_within),
         takeover: call.policy.takeover,
         wait_until: call.wait_until,
+        arrived_at: call.arrived_at,
+        is_caller_over_limit,
         observer: Some(queue.clone()),
     }
 }

@@ -12,7 +12,6 @@ use super::KeyedCall;
 /// Observes a request until it has the key's lock.
 pub(super) struct QueueWait {
     call: Arc<KeyedCall>,
-    is_caller_over_limit: bool,
     waits: Mutex<Option<Wait>>,
 }
 
@@ -26,8 +25,8 @@ struct Wait {
 // === impl QueueWait ===
 
 impl QueueWait {
-    pub(super) fn new(call: &Arc<KeyedCall>, is_caller_over_limit: bool) -> Arc<Self> {
-        Arc::new(Self { call: Arc::clone(call), is_caller_over_limit, waits: Mutex::default() })
+    pub(super) fn new(call: &Arc<KeyedCall>) -> Arc<Self> {
+        Arc::new(Self { call: Arc::clone(call), waits: Mutex::default() })
     }
 
     pub(super) fn has_queued(&self) -> bool {
@@ -54,14 +53,6 @@ impl Observer for QueueWait {
 
     fn woken(&self, place: &LockPlace) {
         self.call.log(Transition::WatchFired, Some(place), None);
-    }
-
-    fn waited(&self) -> Duration {
-        self.call.arrived_at.map_or(Duration::ZERO, |at| at.elapsed())
-    }
-
-    fn is_caller_over_limit(&self) -> bool {
-        self.is_caller_over_limit
     }
 }
 

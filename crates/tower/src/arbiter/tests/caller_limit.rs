@@ -1,8 +1,12 @@
 //! What counts against a caller's limit, while the ledger is nearly full.
 
-use oncegate_core::BoxError;
+use oncegate_core::{
+    BoxError,
+    domain::{KeyId, Record},
+};
 use oncegate_ledger::{
-    self as ledger, Begin, Begun, BoxFuture, Ledger, LedgerError, caller_limit::REFUSAL,
+    self as ledger, Begin, Begun, BoxFuture, Candidates, Ledger, LedgerError, Side,
+    caller_limit::REFUSAL,
 };
 
 use super::*;
@@ -18,11 +22,19 @@ struct NearlyFull(Arc<Embedded>);
 impl Ledger for NearlyFull {
     fn begin(&self, begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         Box::pin(async move {
-            if begin.is_caller_over_limit() && !self.0.may_have(begin.key).await? {
+            if begin.is_caller_over_limit && !self.0.may_have(begin.key).await? {
                 return Err(REFUSAL);
             }
             self.0.begin(begin).await
         })
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(async move { Ok((Side::Current, self.begin(ids.current).await?)) })
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        self.0.completed(key)
     }
 
     fn change_rules(
@@ -111,7 +123,7 @@ async fn large_responses_use_up_the_limit_sooner() {
     let large = |live| {
         let body = StoredBody::Kept(vec![b'x'; 1500].into());
         let headers = HeaderMap::new();
-        let stored = StoredResponse { status: StatusCode::CREATED, reason: None, headers, body };
+        let stored = StoredResponse::new(StatusCode::CREATED, headers, body);
         Execution::Answered { stored, disposition: Disposition::Store, live }
     };
 

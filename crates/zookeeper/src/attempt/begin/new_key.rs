@@ -39,7 +39,7 @@ impl BeginRequest<'_> {
     /// Fails if there is no room for a new key, or none for one of this caller.
     pub(super) fn check_room(&self, session: &Session) -> Result<(), LedgerError> {
         self.core.check_room(session)?;
-        if self.request.is_caller_over_limit()
+        if self.request.is_caller_over_limit
             && let Some(size) = self.core.heap.bytes()
             && let Some(setting) = self.core.settings.key_rules.heap()
             && caller_limit::is_nearly_full(size, heap::capacity(setting))
