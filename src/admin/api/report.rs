@@ -4,7 +4,7 @@ use axum::extract::{RawQuery, State};
 use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_ledger::{Counts, Observed};
 use oncegate_tower::watch::Row;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     super::problem::Problem,
@@ -18,6 +18,23 @@ const DEFAULT_DAYS: u32 = 7;
 const MAX_DAYS: u32 = 90;
 const MILLIS_PER_DAY: u64 = 86_400_000;
 
+/// The report has a member for each. Protected routes count them, so they don't show that a route is watched.
+const OF_ALL_ROUTES: [Observed; 4] = [
+    Observed::PossibleDuplicates,
+    Observed::ComparedAsBytes,
+    Observed::DuplicatesStopped,
+    Observed::EqualWithOtherKey,
+];
+
+/// The report has them among the counts of each watched route.
+const OF_WATCHED_ROUTES: [Observed; 5] = [
+    Observed::EqualWithoutKey,
+    Observed::EqualWithOtherKey,
+    Observed::WouldRefuse,
+    Observed::WouldBeUnknown,
+    Observed::NotReplayable,
+];
+
 pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> Answered {
     let mut days = DEFAULT_DAYS;
     for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
@@ -29,35 +46,17 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     api.directory.store_counts().await;
     let (mut sum, mut tables) = (Counts::default(), Tables::default());
     let mut attempts = Attempts::default();
-    for mut counts in api.operator.watched(days).await? {
-        let rows = Row::take(&mut counts);
+    for counts in api.operator.watched(days).await? {
+        let rows = Row::all_in(&counts);
         attempts.add(&rows);
         tables.add(rows);
-        sum += &counts;
+        sum += counts;
     }
-    let possible = sum.take_possible_duplicates();
-    let mut report = json!({ "days": days, "possible_duplicates": possible });
-    for kind in [Observed::ComparedAsBytes, Observed::DuplicatesStopped] {
-        report[kind.member()] = json!(kind.take(&mut sum));
+    let mut report = json!({ "days": days });
+    for kind in OF_ALL_ROUTES {
+        report[kind.member()] = json!(sum.of(kind));
     }
-    let observed = Observed::OF_ROUTES.map(|observed| (observed, observed.take(&mut sum)));
-    for (kind, counts) in &observed {
-        // Protected routes count this, too, and `routes` has only the watched ones.
-        if *kind == Observed::EqualWithOtherKey {
-            report[kind.member()] = json!(counts);
-        } else {
-            for route in counts.keys() {
-                sum.0.entry(route.clone()).or_default();
-            }
-        }
-    }
-    let mut routes = json!(sum);
-    for route in sum.0.keys() {
-        for (kind, counts) in &observed {
-            routes[route][kind.member()] = counts.get(route).copied().unwrap_or_default().into();
-        }
-    }
-    report["routes"] = routes;
+    report["routes"] = watched_routes(&sum);
     let now = Clock::system().wall();
     let first_day = (now.as_millis() / MILLIS_PER_DAY + 1).saturating_sub(days.into());
     let since = Timestamp::from_millis(first_day * MILLIS_PER_DAY);
@@ -70,4 +69,19 @@ pub(super) async fn show(State(api): State<Api>, RawQuery(query): RawQuery) -> A
     add_sums(&mut report);
     add_refused_retries(&mut report, &*api.directory);
     Ok(answer(report.to_string()))
+}
+
+fn watched_routes(sum: &Counts) -> Value {
+    let mut routes = sum.routes.clone();
+    for (_, route) in sum.observed.keys().filter(|(kind, _)| !OF_ALL_ROUTES.contains(kind)) {
+        routes.entry(route.clone()).or_default();
+    }
+    let mut members = json!(routes);
+    for kind in OF_WATCHED_ROUTES {
+        let counts = sum.of(kind);
+        for route in routes.keys() {
+            members[route][kind.member()] = counts.get(route.as_str()).copied().unwrap_or(0).into();
+        }
+    }
+    members
 }

@@ -81,9 +81,8 @@ async fn pay(timeouts: &str, mode: Option<&str>, pauses: [u64; 2]) -> (u16, u64)
     tokio::time::resume();
 
     tally.flush().await;
-    let mut counts = operator.watched(2).await.unwrap();
-    let unknown =
-        counts.iter_mut().flat_map(|day| Observed::WouldBeUnknown.take(day).into_values());
+    let counts = operator.watched(2).await.unwrap();
+    let unknown = counts.iter().flat_map(|day| day.of(Observed::WouldBeUnknown).into_values());
     (status, unknown.sum())
 }
 

@@ -45,9 +45,12 @@ fn item() -> impl Strategy<Value = Item> {
             })
         });
     let counts = (any::<u32>(), ".{0,9}", any::<u64>()).prop_map(|(time, gateway, requests)| {
-        let counts = [("charges".to_owned(), RouteCounts { requests, ..RouteCounts::default() })];
+        let mut counts = Counts::default();
+        counts
+            .routes
+            .insert("charges".to_owned(), RouteCounts { requests, ..RouteCounts::default() });
         let day = Day::of(Timestamp::from_millis(u64::from(time) * 1000));
-        Item::Counts { day, gateway, counts: Counts(counts.into()) }
+        Item::Counts { day, gateway, counts }
     });
     prop_oneof![4 => key, 1 => counts]
 }

@@ -96,16 +96,18 @@ async fn watched_requests_are_remembered_for_their_retention_and_counted_by_gate
     let remember = async |Begin { key, fingerprint, origin, .. }| {
         gateway
             .shared
-            .remember(WatchedRequest { key, fingerprint, origin, retention: MINUTE })
+            .remember(WatchedRequest { key, fingerprint, origin, retention: MINUTE }, None)
             .await
             .unwrap()
+            .map(|earlier| earlier.fingerprint)
     };
     assert_eq!(remember(request(1)).await, None);
     assert_eq!(remember(other(1)).await, Some(request(1).fingerprint));
     sleep(MINUTE).await;
     assert_eq!(remember(other(1)).await, None);
 
-    let counts = Counts([("charges".to_owned(), oncegate_ledger::RouteCounts::default())].into());
+    let mut counts = Counts::default();
+    counts.routes.insert("charges".to_owned(), oncegate_ledger::RouteCounts::default());
     let yesterday = Day::before(START, Duration::from_hours(24));
     for (day, name) in
         [(Day::of(START), "a"), (Day::of(START), "a"), (Day::of(START), "b"), (yesterday, "a")]

@@ -1,10 +1,10 @@
 //! Keeps the rows of the report's tables among the counts of a day, within fixed bounds.
 //!
-//! They are the [rows](Counts::ROW) of a route's entry for stopped duplicates, with names like `held 400`.
+//! They are the [rows](Counts::rows) of those counts, with names like `held 400`.
 
 use std::collections::BTreeMap;
 
-use oncegate_ledger::{Counts, Observed, RouteCounts};
+use oncegate_ledger::Counts;
 
 /// The most rows with a status or a path of their own that a gateway stores on a day, for all routes.
 const MAX_ROWS_OF_ALL: usize = 200;
@@ -44,7 +44,7 @@ pub(super) struct DayCounts {
     pub(super) counts: Counts,
     /// The rank of the row that an entry has replaced. Without it, rare rows could keep replacing a
     /// frequent one before it has grown. It is never stored, so no count is too high.
-    inherited: BTreeMap<String, u64>,
+    inherited: BTreeMap<(String, String), u64>,
 }
 
 // === impl Table ===
@@ -121,16 +121,13 @@ impl Row {
         matches!(Self::class_of(label), "4xx" | "5xx" | Self::KEY_REUSED)
     }
 
-    /// Removes all rows from the counts of one gateway on one day. Times can't be added up.
-    pub fn take(counts: &mut Counts) -> Vec<Self> {
-        let (suffix, mut rows) = (Observed::DuplicatesStopped.entry(""), Vec::new());
-        counts.0.retain(|entry, counts| {
-            let Some((route, table, label)) = read(entry, &suffix) else { return true };
-            let (route, label) = (route.to_owned(), label.to_owned());
-            rows.push(Self { route, table, label, number: counts.requests });
-            false
+    /// All rows in the counts of one gateway on one day.
+    pub fn all_in(counts: &Counts) -> Vec<Self> {
+        let rows = counts.rows.iter().filter_map(|((route, name), number)| {
+            let (table, label) = read(name)?;
+            Some(Self { route: route.clone(), table, label: label.to_owned(), number: *number })
         });
-        rows
+        rows.collect()
     }
 
     /// Whether the rows of one gateway on one day may lack a blocked order, because a list was full.
@@ -157,10 +154,9 @@ impl Row {
         is_bounded(self.table, &self.label)
     }
 
-    fn entry(&self) -> String {
-        let Self { route, table, label, .. } = self;
-        let entry = Observed::DuplicatesStopped.entry(route);
-        format!("{entry}{}{} {label}", Counts::ROW, table.name())
+    /// Its route and its name.
+    fn entry(&self) -> (String, String) {
+        (self.route.clone(), format!("{} {}", self.table.name(), self.label))
     }
 }
 
@@ -178,12 +174,8 @@ impl DayCounts {
 
     /// The times among `rows` replace all earlier times of the route.
     pub(super) fn add_results(&mut self, route: &str, rows: Vec<Row>) {
-        let times = Row::of_responses(route, Row::LAST, 0).entry();
-        let later = self.counts.0.range(times.clone()..).map(|(entry, _)| entry);
-        let old: Vec<_> = later.take_while(|entry| entry.starts_with(&times)).cloned().collect();
-        for entry in old {
-            self.counts.0.remove(&entry);
-        }
+        let (_, times) = Row::of_responses(route, Row::LAST, 0).entry();
+        self.counts.rows.retain(|(own, name), _| own != route || !name.starts_with(&times));
         for row in rows {
             self.add(&row);
         }
@@ -194,32 +186,32 @@ impl DayCounts {
     pub(super) fn add(&mut self, row: &Row) {
         let entry = row.entry();
         if row.is_bounded()
-            && !self.counts.0.contains_key(&entry)
+            && !self.counts.rows.contains_key(&entry)
             && let Some((rank, least)) = self.least_if_full(row)
         {
-            self.counts.0.remove(&least.entry());
+            self.counts.rows.remove(&least.entry());
             if !row.table.has_keys() {
                 self.inherited.remove(&least.entry());
                 self.inherited.insert(entry.clone(), rank);
                 self.add(&Row { label: Row::class_of(&least.label).into(), ..least });
             }
         }
-        let RouteCounts { requests: number, .. } = self.counts.0.entry(entry).or_default();
+        let number = self.counts.rows.entry(entry).or_default();
         *number = if row.is_time() { row.number } else { *number + row.number };
     }
 
     /// The row that makes room for `new`, with its rank.
     fn least_if_full(&self, new: &Row) -> Option<(u64, Row)> {
-        let (suffix, has_keys) = (Observed::DuplicatesStopped.entry(""), new.table.has_keys());
+        let has_keys = new.table.has_keys();
         let (mut all, mut own) = (Vec::new(), Vec::new());
-        for (entry, RouteCounts { requests: number, .. }) in &self.counts.0 {
-            let Some((route, table, label)) = read(entry, &suffix) else { continue };
+        for (entry @ (route, name), number) in &self.counts.rows {
+            let Some((table, label)) = read(name) else { continue };
             if table.has_keys() == has_keys && is_bounded(table, label) {
                 let rank = number + self.inherited.get(entry).copied().unwrap_or_default();
                 // Other keys make room before orders do.
                 let row = (table == Table::BlockedOrder, rank, *number, route, table, label);
                 all.push(row);
-                own.extend((route == new.route && table == new.table).then_some(row));
+                own.extend((*route == new.route && table == new.table).then_some(row));
             }
         }
         let limits = if has_keys {
@@ -230,7 +222,7 @@ impl DayCounts {
         let (full, _) =
             [own, all].into_iter().zip(limits).find(|(rows, max)| rows.len() >= *max)?;
         let (_, rank, number, route, table, label) = full.into_iter().min()?;
-        Some((rank, Row { route: route.to_owned(), table, label: label.to_owned(), number }))
+        Some((rank, Row { route: route.clone(), table, label: label.to_owned(), number }))
     }
 }
 
@@ -239,11 +231,10 @@ fn is_bounded(table: Table, label: &str) -> bool {
     table != Table::Responses && label != Row::class_of(label)
 }
 
-/// Returns the route, the table and the label.
-fn read<'a>(entry: &'a str, suffix: &str) -> Option<(&'a str, Table, &'a str)> {
-    let (entry, row) = entry.split_once(Counts::ROW)?;
-    let (route, (name, label)) = (entry.strip_suffix(suffix)?, row.split_once(' ')?);
-    Some((route, Table::ALL.into_iter().find(|table| table.name() == name)?, label))
+/// Returns the table and the label in the name of a row.
+fn read(name: &str) -> Option<(Table, &str)> {
+    let (name, label) = name.split_once(' ')?;
+    Some((Table::ALL.into_iter().find(|table| table.name() == name)?, label))
 }
 
 #[cfg(test)]
@@ -262,7 +253,7 @@ mod tests {
                 add("302 /cart".into(), 1);
             }
         }
-        let rows = Row::take(&mut day.counts);
+        let rows = Row::all_in(&day.counts);
         let cart = rows.iter().find(|row| row.label == "302 /cart").unwrap();
         assert!((180..=200).contains(&cart.number), "{cart:?}");
         assert_eq!((rows.len(), rows.iter().map(|row| row.number).sum::<u64>()), (21, 475));

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use http::StatusCode;
 use oncegate_core::{
-    domain::{CallerRule, Clock, Code, Fingerprint},
+    domain::{CallerRule, Clock, Code},
     telemetry::Outcome,
 };
-use oncegate_ledger::{BoxFuture, Counts, Day, LedgerError, Watch, WatchedRequest};
+use oncegate_ledger::{BoxFuture, Counts, Day, Earlier, LedgerError, Watch, WatchedRequest};
 use oncegate_tower::{
     idempotency::{self, Protection},
     watch::Tally,
@@ -29,7 +29,8 @@ impl Watch for Stored {
     fn remember(
         &self,
         _: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
+        _response: Option<String>,
+    ) -> BoxFuture<'_, Result<Option<Earlier>, LedgerError>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -81,7 +82,7 @@ impl World {
         }
         let (mut attempts, mut report) = (Attempts::default(), json!({}));
         for json in self.stored.0.lock().unwrap().values() {
-            attempts.add(&Row::take(&mut Counts::read(json)));
+            attempts.add(&Row::all_in(&Counts::read(json)));
         }
         attempts.add_to(&mut report, START, self.clock.wall());
         report
@@ -140,7 +141,7 @@ async fn a_streak_counts_once_across_midnight_in_a_few_rows() {
     assert_eq!(route["refused"], json!({ "key-missing": 1200 }));
     let stored = world.stored.0.lock().unwrap();
     assert_eq!(stored.len(), 2);
-    assert!(stored.values().all(|json| Counts::read(json).0.len() < 20));
+    assert!(stored.values().all(|json| Counts::read(json).rows.len() < 20));
 }
 
 #[tokio::test(start_paused = true)]

@@ -27,8 +27,8 @@ async fn the_layer_counts_a_success_only_if_no_client_gets_it() {
         world.shared.arbiter.idle().await;
         tally.flush().await;
 
-        let mut days = counts.watched(1).await.unwrap();
-        let mut rows = days.iter_mut().flat_map(Row::take);
+        let days = counts.watched(1).await.unwrap();
+        let mut rows = days.iter().flat_map(Row::all_in);
         let succeeded = rows.find(|row| row.label == Row::SUCCEEDED).map(|row| row.number);
         assert_eq!((succeeded, world.calls()), (expected, 1));
     }

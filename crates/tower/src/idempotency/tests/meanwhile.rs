@@ -5,10 +5,10 @@ use std::{
     future::{pending, ready},
 };
 
-use oncegate_core::domain::{AttemptId, Cause, Fingerprint, Intent};
+use oncegate_core::domain::{AttemptId, Cause, Intent, KeyId, Record};
 use oncegate_ledger::{
-    Begin, Begun, BoxFuture, Counts, Day, End, EndError, Ended, Gate, Held, Hold, KeyRules, Lease,
-    Ledger, LedgerError, Watch, WatchedRequest,
+    Begin, Begun, BoxFuture, Candidates, Counts, Day, Earlier, End, EndError, Ended, Gate, Held,
+    Hold, KeyRules, Lease, Ledger, LedgerError, Side, Watch, WatchedRequest,
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -84,6 +84,14 @@ impl<F: Fn(Begin, Begun) -> Begun + Send + Sync + 'static> Ledger for Intercepte
         })
     }
 
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(async move { Ok((Side::Current, self.begin(ids.current).await?)) })
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        self.0.completed(key)
+    }
+
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
         self.0.change_rules(rules)
     }
@@ -145,7 +153,7 @@ impl Held for Unreported {
 
 impl Report {
     fn successes(&self) -> u64 {
-        let rows = Row::take(&mut self.0.lock().clone());
+        let rows = Row::all_in(&self.0.lock());
         rows.iter().filter(|row| row.label == Row::SUCCEEDED).map(|row| row.number).sum()
     }
 }
@@ -154,7 +162,8 @@ impl Watch for Report {
     fn remember(
         &self,
         _request: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
+        _response: Option<String>,
+    ) -> BoxFuture<'_, Result<Option<Earlier>, LedgerError>> {
         Box::pin(ready(Ok(None)))
     }
 
