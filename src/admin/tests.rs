@@ -8,17 +8,17 @@ use http_body_util::BodyExt;
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::{
     BoxError,
-    domain::{KeyId, Secret, StoredKey},
+    domain::{KeyId, Record, Secret},
 };
 use oncegate_embedded::{Embedded, Settings};
-use oncegate_ledger::{Begin, Begun, BoxFuture, KeyRules, Ledger, LedgerError};
-use oncegate_tower::arbiter::Inquired;
+use oncegate_ledger::{Begin, Begun, BoxFuture, Candidates, KeyRules, Ledger, LedgerError, Side};
 use tokio::net::TcpListener;
 use tower::{ServiceExt, make::Shared, service_fn};
 
 use super::{
-    Api, ApiClient, ApiError, Directory, KeyName, NameError, Readiness, RouteSummary, Starting,
+    Api, ApiClient, ApiError, Readiness, Starting,
     access::{Access, Operators},
+    api::tests::directory::Numbered,
     exchange::AskError,
     health::{HealthError, check_health},
     routes::{self, router},
@@ -34,6 +34,14 @@ struct HealthOnly(Result<(), LedgerError>);
 impl Ledger for HealthOnly {
     fn begin(&self, _begin: Begin) -> BoxFuture<'_, Result<Begun, LedgerError>> {
         Box::pin(std::future::pending())
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(async move { Ok((Side::Current, self.begin(ids.current).await?)) })
+    }
+
+    fn completed(&self, _key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(async { Ok(None) })
     }
 
     fn change_rules(&self, _rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
@@ -58,59 +66,10 @@ fn ill() -> Readiness {
     Readiness::new(Arc::new(HealthOnly(Err(LedgerError::Unavailable { reason, source: None }))))
 }
 
-#[derive(Debug)]
-struct NoRoutes;
-
-impl Directory for NoRoutes {
-    fn key_id(&self, _name: &KeyName) -> Result<KeyId, NameError> {
-        Err(NameError::NoRoute)
-    }
-
-    fn client_key(&self, _id: &KeyId, _stored: &StoredKey) -> Option<String> {
-        None
-    }
-
-    fn waiters(&self, _key: &KeyId) -> usize {
-        0
-    }
-
-    fn executing(&self) -> Vec<KeyId> {
-        Vec::new()
-    }
-
-    fn replays(&self, _key: &KeyId) -> Option<(u32, Duration)> {
-        None
-    }
-
-    fn ask_upstream(&self, _key: KeyId) -> BoxFuture<'_, Inquired> {
-        Box::pin(std::future::ready(Inquired::Never))
-    }
-
-    fn max_call(&self, _route: &str) -> Duration {
-        Duration::from_secs(30)
-    }
-
-    fn config(&self) -> Arc<str> {
-        "{}".into()
-    }
-
-    fn gateway(&self) -> Arc<str> {
-        "gateway-1".into()
-    }
-
-    fn routes(&self) -> Vec<RouteSummary> {
-        Vec::new()
-    }
-
-    fn upstreams(&self) -> Vec<Arc<str>> {
-        Vec::new()
-    }
-}
-
 fn api() -> Api {
     let settings = Settings { timeout: SOON, ..Settings::memory() };
     let operator = Arc::new(Embedded::open(&settings).unwrap());
-    Api { operator, directory: Arc::new(NoRoutes) }
+    Api { operator, directory: Arc::new(Numbered::default()) }
 }
 
 fn access() -> Access {

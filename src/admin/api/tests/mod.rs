@@ -3,6 +3,7 @@
 mod access;
 mod audit;
 mod console;
+pub(in crate::admin) mod directory;
 mod find;
 mod keys;
 mod list;
