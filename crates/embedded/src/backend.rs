@@ -93,6 +93,11 @@ impl Backend for embedded::Settings {
         Box::pin(async move { Ok(embedded::amend_rules(self, amend)?) })
     }
 
+    fn accept_loss<'a>(&'a self, _reason: &'a str) -> BoxFuture<'a, Result<String, BoxError>> {
+        let reason = "only a shared ledger waits for this command; ledger.kind is `embedded`";
+        Box::pin(ready(Err(reason.into())))
+    }
+
     fn is_durable(&self) -> bool {
         matches!(self.durability, Durability::Fsync { .. })
     }

@@ -30,13 +30,6 @@ impl Watch for Embedded {
     fn remember(
         &self,
         request: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
-        Earlier::only_fingerprint(self.remember_response(request, None))
-    }
-
-    fn remember_response(
-        &self,
-        request: WatchedRequest,
         response: Option<String>,
     ) -> BoxFuture<'_, Result<Option<Earlier>, LedgerError>> {
         Box::pin(async move {
@@ -118,13 +111,14 @@ pub(super) fn record_of_counts(
             gateway: "".into(),
             request_id: "".into(),
             trace: None,
+            link: None,
         },
-        response: StoredResponse {
-            status: StatusCode::OK,
-            reason: None,
-            headers: HeaderMap::new(),
-            body: StoredBody::Kept(body.into()),
-        },
+        response: StoredResponse::new(
+            StatusCode::OK,
+            HeaderMap::new(),
+            StoredBody::Kept(body.into()),
+        ),
+        name: None,
         completed_at: now,
         expires_at: now.after(KEPT),
     }

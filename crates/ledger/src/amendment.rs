@@ -1,4 +1,4 @@
-//! The decisions about a key that the public [`Operator`](super::Operator) has no method for.
+//! The decisions about a key that [`Operator::amend`](super::Operator::amend) makes.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 
 use std::{fmt, sync::Arc};
 
-use super::{Begin, LedgerError};
+use super::Begin;
 
 /// A request for the lock of whichever id has its key.
 #[derive(Clone, Debug)]
@@ -60,9 +60,4 @@ impl Candidates {
     pub(super) fn is_changing(&self) -> bool {
         self.previous.is_some() || self.basis.as_ref().is_some_and(|it| it.previous.is_some())
     }
-}
-
-pub(super) fn unsupported() -> LedgerError {
-    let reason = "this ledger cannot change a scope or `key_secret` while it runs".to_owned();
-    LedgerError::Unavailable { reason, source: None }
 }

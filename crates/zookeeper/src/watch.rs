@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
-    domain::{FencingToken, Fingerprint, KeyId},
+    domain::{FencingToken, KeyId},
     telemetry::ensemble::Operation,
 };
 use oncegate_ledger::{
@@ -27,13 +27,6 @@ use super::{
 
 impl Watch for ZooKeeper {
     fn remember(
-        &self,
-        request: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
-        Earlier::only_fingerprint(self.remember_response(request, None))
-    }
-
-    fn remember_response(
         &self,
         request: WatchedRequest,
         response: Option<String>,

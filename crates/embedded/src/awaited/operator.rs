@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{FencingToken, Fingerprint, KeyId, Probed, Record, StoredResponse};
+use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
 use oncegate_ledger::{
     BoxFuture, Counts, Day, DecideError, Earlier, LedgerError, LedgerStatus, Operator, Watch,
     WatchedRequest,
@@ -38,16 +38,9 @@ impl Watch for Awaited {
     fn remember(
         &self,
         request: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
-        Earlier::only_fingerprint(self.remember_response(request, None))
-    }
-
-    fn remember_response(
-        &self,
-        request: WatchedRequest,
         response: Option<String>,
     ) -> BoxFuture<'_, Result<Option<Earlier>, LedgerError>> {
-        self.ask(|ledger| ledger.remember_response(request, response))
+        self.ask(|ledger| ledger.remember(request, response))
     }
 
     fn store_counts(

@@ -26,8 +26,8 @@ fn watched(request: Begin) -> WatchedRequest {
 /// Starts a ledger, lets it remember key 1, and fills it.
 async fn full_after_one_request<H: FullHarness>() -> H {
     let harness = H::with_room().await;
-    let earlier = harness.subject().remember(watched(request(1))).await.unwrap();
-    assert_eq!(earlier, None);
+    let earlier = harness.subject().remember(watched(request(1)), None).await.unwrap();
+    assert!(earlier.is_none(), "{earlier:?}");
 
     harness.fill().await;
     let payment = harness.subject().begin(request(9)).await;
@@ -39,7 +39,7 @@ pub async fn a_full_ledger_stores_no_watched_request<H: FullHarness>() {
     let harness = full_after_one_request::<H>().await;
     let ledger = harness.subject();
 
-    let remembered = ledger.remember(watched(request(2))).await;
+    let remembered = ledger.remember(watched(request(2)), None).await;
 
     assert!(matches!(remembered, Err(LedgerError::Overloaded { .. })), "{remembered:?}");
     assert!(ledger.show(request(2).key).await.unwrap().is_none());
@@ -48,7 +48,7 @@ pub async fn a_full_ledger_stores_no_watched_request<H: FullHarness>() {
 pub async fn a_full_ledger_still_finds_an_earlier_watched_request<H: FullHarness>() {
     let harness = full_after_one_request::<H>().await;
 
-    let earlier = harness.subject().remember(watched(other(1))).await.unwrap();
+    let earlier = harness.subject().remember(watched(other(1)), None).await.unwrap();
 
-    assert_eq!(earlier.map(|first| first.digest), Some(request(1).fingerprint.digest));
+    assert_eq!(earlier.map(|first| first.fingerprint.digest), Some(request(1).fingerprint.digest));
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use oncegate_core::domain::{FencingToken, Fingerprint, KeyId};
+use oncegate_core::domain::{FencingToken, KeyId};
 use oncegate_ledger::{BoxFuture, Counts, Day, Earlier, KEPT, LedgerError, Watch, WatchedRequest};
 
 use super::{
@@ -26,13 +26,6 @@ const FULL: LedgerError = LedgerError::Overloaded { what: "space in its store" }
 
 impl Watch for Shared {
     fn remember(
-        &self,
-        request: WatchedRequest,
-    ) -> BoxFuture<'_, Result<Option<Fingerprint>, LedgerError>> {
-        Earlier::only_fingerprint(self.remember_response(request, None))
-    }
-
-    fn remember_response(
         &self,
         request: WatchedRequest,
         response: Option<String>,

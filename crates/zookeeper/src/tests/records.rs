@@ -199,7 +199,7 @@ async fn new_keys_are_refused_when_too_many_answers_wait() {
     // Nor do requests that are only watched take any room.
     let Begin { key, fingerprint, origin, retention, .. } = request(5);
     let watched = WatchedRequest { key, fingerprint, origin, retention: retention.completed };
-    gateway.ledger.remember(watched).await.expect_err("there is no room");
+    gateway.ledger.remember(watched, None).await.expect_err("there is no room");
     held.commit(answer("receipt")).await.unwrap();
     for key in 1..=3 {
         completed(begin(&gateway.any, request(key)).await);

@@ -9,8 +9,8 @@ use oncegate_core::domain::{
     StoredResponse, Timestamp,
 };
 use oncegate_ledger::{
-    BoxFuture, Counts, DecideError, Entry, LedgerError, LedgerStatus, ListError, Operator, Page,
-    Query,
+    Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
+    ListError, Operator, Page, Query,
 };
 use oncegate_tower::{
     arbiter::{Inquired, Inquiry},
@@ -99,6 +99,19 @@ impl Operator for Slow {
         unreachable!("no question needs this")
     }
 
+    fn erase(&self, _: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
+        unreachable!("no question needs this")
+    }
+
+    fn amend(
+        &self,
+        _: KeyId,
+        _: FencingToken,
+        _: Amendment,
+    ) -> BoxFuture<'_, Result<(), EraseError>> {
+        unreachable!("no question needs this")
+    }
+
     fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
         unreachable!("no question needs this")
     }
@@ -123,7 +136,13 @@ fn intent(key: &HeaderValue) -> Intent {
         fingerprint: Fingerprint { recipe, digest: [0; 32], outline: None },
         retention: Retention { completed: Duration::from_hours(1), unknown: None },
         settles_within: None,
-        origin: Origin { route: name(), gateway: name(), request_id: name(), trace: None },
+        origin: Origin {
+            route: name(),
+            gateway: name(),
+            request_id: name(),
+            trace: None,
+            link: None,
+        },
         request: Some(Arc::new(ClientRequest {
             method: "POST".into(),
             path: "/v1/charges".into(),

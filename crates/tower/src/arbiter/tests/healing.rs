@@ -1,8 +1,12 @@
 //! The client of an unknown key is asked to retry only while its gateway may still store the response.
 
-use oncegate_core::{BoxError, domain::Cause};
+use oncegate_core::{
+    BoxError,
+    domain::{Cause, KeyId, Record},
+};
 use oncegate_ledger::{
-    Aliases, Begin, Begun, BoxFuture, Hold, KeyRules, Ledger, LedgerError, Sealing,
+    Aliases, Begin, Begun, BoxFuture, Candidates, Hold, KeyRules, Ledger, LedgerError, Sealing,
+    Side,
 };
 
 use super::*;
@@ -21,6 +25,14 @@ impl Ledger for WithClock {
 
     fn latest_time(&self) -> Option<Timestamp> {
         Some(self.1.wall())
+    }
+
+    fn begin_either(&self, ids: Candidates) -> BoxFuture<'_, Result<(Side, Begun), LedgerError>> {
+        Box::pin(async move { Ok((Side::Current, self.begin(ids.current).await?)) })
+    }
+
+    fn completed(&self, key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        self.0.completed(key)
     }
 
     fn change_rules(&self, rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {

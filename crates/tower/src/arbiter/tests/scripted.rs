@@ -4,7 +4,7 @@ use std::{fmt, future::ready};
 
 use oncegate_core::{
     BoxError,
-    domain::{AttemptId, FencingToken, Intent, Record},
+    domain::{AttemptId, FencingToken, Intent, KeyId, Record},
 };
 use oncegate_ledger::{
     Begin, Begun, BoxFuture, Candidates, Hold, KeyRules, Ledger, LedgerError, Sealing, Side,
@@ -88,6 +88,10 @@ impl Ledger for Scripted {
 
     fn generation(&self) -> u64 {
         self.embedded.generation()
+    }
+
+    fn completed(&self, _key: KeyId) -> BoxFuture<'_, Result<Option<Arc<Record>>, LedgerError>> {
+        Box::pin(async { Ok(None) })
     }
 
     fn change_rules(&self, _rules: Arc<dyn KeyRules>) -> BoxFuture<'_, Result<(), BoxError>> {
