@@ -1,4 +1,4 @@
-//! What the public address does beyond its [`Settings`](super::Settings), which can get no new fields.
+//! What the public address does beyond its [`Settings`](super::Settings).
 
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -29,7 +29,7 @@ pub struct Rule {
     pub every: Duration,
 }
 
-/// The settings of a probe that the public [`Rule`] has no field for.
+/// The settings of a probe besides its [`Rule`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The most questions per second to the route's upstream. Not zero.

@@ -64,7 +64,7 @@ struct Shared {
 }
 
 thread_local! {
-    /// The settings of a ledger are public, so they can only name the servers.
+    /// The settings of a ledger can only name the servers.
     static CURRENT: RefCell<Weak<Shared>> = const { RefCell::new(Weak::new()) };
 }
 

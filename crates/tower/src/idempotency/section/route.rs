@@ -14,7 +14,7 @@ use crate::message::ErrorFormat;
 
 words!(ErrorFormat { Problem = "problem", Stripe = "stripe", Acp = "acp" });
 
-/// The value of `errors` that the public [`ErrorFormat`] has no variant for.
+/// The value of `errors` that adds pages to the [`ErrorFormat`] of `problem`.
 pub const HTML: &str = "html";
 
 pub const ERRORS: Field = Field::default(
