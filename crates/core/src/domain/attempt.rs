@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{TracePoint, random_id};
+use super::{KeyId, TracePoint, random_id};
 
 /// Identifies one attempt, in its record and in the name of its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -21,6 +21,25 @@ pub struct Origin {
     pub request_id: Arc<str>,
     /// The span of the request, if it is traced.
     pub trace: Option<TracePoint>,
+    /// Set for an alias and for its key. It stays from the intent to the record, also through decisions.
+    pub link: Option<Arc<Link>>,
+}
+
+/// What the key of an oddly spelled request and its *alias*, the id of its plain spelling, store about each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Link {
+    /// This key has that alias.
+    Alias(KeyId),
+    /// This is the alias of whichever of these keys exists. A request has two ids while a scope changes.
+    AliasOf(Vec<KeyId>),
+}
+
+// === impl Origin ===
+
+impl Origin {
+    pub fn is_alias(&self) -> bool {
+        matches!(self.link.as_deref(), Some(Link::AliasOf(_)))
+    }
 }
 
 // === impl AttemptId ===

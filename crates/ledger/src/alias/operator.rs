@@ -5,9 +5,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
+use oncegate_core::domain::{FencingToken, KeyId, Link, Probed, Record, StoredResponse};
 
-use super::Link;
 use crate::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, KeyState, Ledger, LedgerError,
     LedgerStatus, ListError, Operator, Page, Query, Sealing,
@@ -31,7 +30,7 @@ impl Aliases {
 
     async fn read(&self, id: KeyId) -> Result<Option<(Entry, Option<Link>)>, LedgerError> {
         Ok(self.inner.show(id).await?.map(|mut entry| {
-            let link = Link::take(&mut entry.origin);
+            let link = entry.origin.link.take().map(Arc::unwrap_or_clone);
             (entry, link)
         }))
     }
@@ -70,7 +69,7 @@ impl Aliases {
     /// Keeps only the unknown aliases that have no key to follow.
     async fn without_aliases(&self, mut page: Page) -> Page {
         for mut entry in std::mem::take(&mut page.entries) {
-            let is_listed = match Link::take(&mut entry.origin) {
+            let is_listed = match entry.origin.link.take().map(Arc::unwrap_or_clone) {
                 Some(Link::AliasOf(keys)) if entry.state == KeyState::Unknown => {
                     let shown = self.follow(entry.clone(), &keys).await;
                     shown.map_or(true, |it| it.is_some_and(|it| it.key == entry.key))
@@ -138,12 +137,11 @@ impl Operator for Aliases {
     ) -> BoxFuture<'_, Result<Arc<Record>, DecideError>> {
         Box::pin(async move {
             let (key, alias) = self.pair(key).await?;
-            let mut record = self.inner.resolve(key, attempt, answer.clone()).await?;
+            let record = self.inner.resolve(key, attempt, answer.clone()).await?;
             if let Some(alias) = alias {
                 // Unlike a record that is read, this has even a large body.
                 drop(self.inner.resolve(alias.key, alias.token, answer).await);
             }
-            Link::take(&mut Arc::make_mut(&mut record).origin);
             Ok(record)
         })
     }
@@ -184,11 +182,10 @@ impl Operator for Aliases {
     fn erase(&self, key: KeyId) -> BoxFuture<'_, Result<Entry, EraseError>> {
         Box::pin(async move {
             let (key, alias) = self.pair(key).await?;
-            let mut entry = self.inner.erase(key).await?;
+            let entry = self.inner.erase(key).await?;
             if let Some(alias) = alias.filter(|alias| alias.state != KeyState::Unknown) {
                 self.inner.erase(alias.key).await?;
             }
-            Link::take(&mut entry.origin);
             Ok(entry)
         })
     }

@@ -7,6 +7,7 @@
 pub mod fuzz;
 mod head;
 mod note;
+mod origin;
 mod raw;
 mod readable;
 mod request;
@@ -26,6 +27,7 @@ use self::readable::Summary;
 pub(crate) use self::sealed::{SecretName, secret_name};
 pub use self::{
     note::{decode_note, encode_note},
+    origin::stored_gateway,
     sealed::AnswerSecrets,
 };
 

@@ -1,11 +1,13 @@
 //! Adds a line of JSON before the compact value, for people who read a node with other tools.
 
+use std::borrow::Cow;
+
 use base64::{Engine, prelude::BASE64_STANDARD};
 use memchr::{memchr, memmem};
 use oncegate_core::domain::{Intent, Outline, Record, Timestamp};
 use serde::Serialize;
 
-use super::DecodeError;
+use super::{DecodeError, stored_gateway};
 
 /// Marks the end of the summary, because JSON has no raw line feed within a line.
 const END: u8 = b'\n';
@@ -27,7 +29,7 @@ pub(super) struct Summary<'a> {
     state: &'static str,
     attempt: u32,
     attempt_id: String,
-    gateway: &'a str,
+    gateway: Cow<'a, str>,
     route: &'a str,
     request_id: &'a str,
     time: String,
@@ -42,7 +44,7 @@ pub(super) fn of_intent(intent: &Intent, ended_at: Option<Timestamp>) -> Summary
         state: if ended_at.is_some() { "unknown" } else { "intent" },
         attempt: intent.attempt,
         attempt_id: intent.attempt_id.to_string(),
-        gateway: &intent.origin.gateway,
+        gateway: stored_gateway(&intent.origin),
         route: &intent.origin.route,
         request_id: &intent.origin.request_id,
         time: ended_at.unwrap_or(intent.begun_at).to_string(),
@@ -56,7 +58,7 @@ pub(super) fn of_record(record: &Record) -> Summary<'_> {
         state: "completed",
         attempt: record.attempt,
         attempt_id: record.attempt_id.to_string(),
-        gateway: &record.origin.gateway,
+        gateway: stored_gateway(&record.origin),
         route: &record.origin.route,
         request_id: &record.origin.request_id,
         time: record.completed_at.to_string(),

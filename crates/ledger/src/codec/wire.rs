@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     DecodeError, EXTENDED, SEALED, Stored, WITH_REQUEST,
     head::{self, Lines, header_name, phrase},
+    origin::StoredOrigin,
     raw::Raw,
     request::ClientRequest,
     sealed::add_envelope,
@@ -105,13 +106,6 @@ enum Body<'a> {
     Form,
     Multipart,
     None,
-}
-
-#[derive(Serialize, Deserialize)]
-struct StoredOrigin<'a> {
-    route: &'a str,
-    gateway: &'a str,
-    request_id: &'a str,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -326,23 +320,6 @@ impl<'a> Fingerprint<'a> {
         let headers = self.headers.into_iter().map(header_name).collect::<Result<_, _>>()?;
         let recipe = Recipe { version: self.version, body, headers, authority: self.authority };
         Ok(domain::Fingerprint { recipe: Arc::new(recipe), digest: self.digest, outline: None })
-    }
-}
-
-// === impl StoredOrigin ===
-
-impl<'a> StoredOrigin<'a> {
-    fn of(origin: &'a domain::Origin) -> Self {
-        Self { route: &origin.route, gateway: &origin.gateway, request_id: &origin.request_id }
-    }
-
-    fn into_domain(self) -> domain::Origin {
-        domain::Origin {
-            route: self.route.into(),
-            gateway: self.gateway.into(),
-            request_id: self.request_id.into(),
-            trace: None,
-        }
     }
 }
 

@@ -15,7 +15,7 @@ use oncegate_core::domain::{
 };
 
 use super::state::State;
-use crate::{Begin, Begun, KeyState, Link, Takeover};
+use crate::{Begin, Begun, KeyState, Takeover};
 
 /// What the state of a key means for one request.
 #[derive(Debug)]
@@ -102,8 +102,8 @@ fn take_over(request: &Begin, earlier: Intent) -> KeyStatus {
     // another spelling of the request) is involved. The upstream could get another key than before, and would
     // not recognise the retry.
     if own.replaced.is_some() != stored.replaced.is_some()
-        || Link::is_alias(&earlier.origin)
-        || Link::is_alias(&request.origin)
+        || earlier.origin.is_alias()
+        || request.origin.is_alias()
     {
         return KeyStatus::Closed(Begun::Unknown(earlier));
     }

@@ -12,8 +12,8 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{Cause, KeyId, Record};
-use oncegate_ledger::{Begun, Hold, KeyState, LedgerError, Link};
+use oncegate_core::domain::{Cause, KeyId, Link, Record};
+use oncegate_ledger::{Begun, Hold, KeyState, LedgerError};
 
 use super::{Arbiter, KeyedCall, Verdict, begin::Answered};
 
@@ -121,8 +121,8 @@ impl Arbiter {
     /// Begins the key after the alias. Returns `None` if the key has become free while the request doesn't hold the
     /// alias. The request must then start again, because a first attempt may only run while it holds its alias.
     async fn begin_key(&self, current: &Arc<KeyedCall>, alias: Taken) -> Option<Began> {
-        let link = Some(Arc::new(Link::Alias(alias.call.key)));
-        let linked = Arc::new(KeyedCall { link, ..KeyedCall::clone(current) });
+        let mut linked = Arc::clone(current);
+        Arc::make_mut(&mut linked).origin.link = Some(Arc::new(Link::Alias(alias.call.key)));
         let ((call, begun), is_asking) = self.begin_or_inquire(&linked).await;
         let begun = match begun {
             Ok(Begun::Owner(key)) => {
@@ -190,7 +190,7 @@ impl Arbiter {
     ) -> (Answered, Option<KeyId>) {
         let (call, mut begun) = self.begin(current).await;
         let may_be_alias = match &begun {
-            Ok(Begun::Unknown(intent)) => Link::is_alias(&intent.origin),
+            Ok(Begun::Unknown(intent)) => intent.origin.is_alias(),
             begun => matches!(begun, Ok(Begun::FingerprintMismatch(KeyState::Unknown, _))),
         };
         let Some(operator) = self.0.operator.as_ref().filter(|_| may_be_alias) else {

@@ -14,10 +14,10 @@ use std::{
 
 use http::HeaderValue;
 use oncegate_core::{
-    domain::{Annex, Fingerprint, IdempotencyKey, KeyId, Origin, Subject},
+    domain::{Annex, Fingerprint, IdempotencyKey, KeyId, Link, Origin, Subject},
     telemetry::{KeyNaming, RouteMetrics, trace::Trace},
 };
-use oncegate_ledger::{Basis, Hold, KeyState, Link, Takeover};
+use oncegate_ledger::{Basis, Hold, KeyState, Takeover};
 use tokio::time::Instant;
 
 use super::{Inquiry, Policy, Refusal, Share};
@@ -38,9 +38,6 @@ pub(crate) struct KeyedCall {
     /// The extra data for the intent. Its references are still in clear text, because their encryption depends on
     /// the key id. `begin.rs` encrypts them for each id.
     pub(crate) annex: Option<Arc<Annex>>,
-    /// The link that is stored with the intent. It names the alias of this key or, if this call is an alias, the
-    /// key that the alias belongs to.
-    pub(crate) link: Option<Arc<Link>>,
 
     pub(crate) policy: Arc<Policy>,
     /// Names the key rules that made the ids, so that the ledger can refuse ids from outdated rules.
@@ -153,7 +150,7 @@ impl KeyedCall {
         }
         let mut keys = vec![self.first_id(), self.key];
         keys.dedup();
-        plain.link = Some(Arc::new(Link::AliasOf(keys)));
+        plain.origin.link = Some(Arc::new(Link::AliasOf(keys)));
         self.alias = Some(Arc::new(Alias { call: Arc::new(plain), has_decided: false.into() }));
     }
 
@@ -167,7 +164,7 @@ impl KeyedCall {
 
     /// Whether this call is the alias of another one.
     pub(super) fn is_alias(&self) -> bool {
-        matches!(self.link.as_deref(), Some(Link::AliasOf(_)))
+        self.origin.is_alias()
     }
 
     pub(crate) fn has_resend_mark(&self) -> bool {

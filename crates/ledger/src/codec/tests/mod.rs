@@ -83,6 +83,7 @@ fn origin() -> impl Strategy<Value = Origin> {
         gateway: gateway.into(),
         request_id: request_id.into(),
         trace: trace.map(|(trace_id, span_id)| TracePoint { trace_id, span_id }),
+        link: None,
     })
 }
 

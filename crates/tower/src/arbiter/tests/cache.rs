@@ -39,6 +39,7 @@ fn executed(lines: usize, body: usize) -> Record {
             gateway: "gateway-1-0123456789abcdef".into(),
             request_id: "0123456789abcdef0123456789abcdef".into(),
             trace: None,
+            link: None,
         },
         response: response.compact(),
         completed_at: Timestamp::from_millis(0),

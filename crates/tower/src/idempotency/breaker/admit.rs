@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use oncegate_core::domain::Code;
-use oncegate_ledger::Link;
 use tokio::time::Instant;
 
 use super::{CircuitBreaker, rule::Applicant};
@@ -51,7 +50,7 @@ async fn limited_resend(call: &KeyedCall, route: &KeyedRoute) -> Option<Applican
     }
     let arbiter = &route.shared.arbiter;
     let entry = arbiter.uncached_entry(call).await?;
-    if Link::is_alias(&entry.origin) {
+    if entry.origin.is_alias() {
         return None;
     }
     let end = route.settings.resent_until(&entry, arbiter.clock())?.ok()?;

@@ -13,7 +13,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{AttemptId, Cause, Intent, KeyId};
 use oncegate_ledger::{
-    Begin, Begun, Candidates, LedgerError, Side,
+    Begin, Begun, Candidates, LedgerError, Side, codec,
     lifecycle::begin::{Opening, Stamp},
     stored_rules::Visit,
 };
@@ -134,7 +134,8 @@ impl BeginRequest<'_> {
             gateway: &'a str,
             request_id: &'a str,
         }
-        let (gateway, request_id) = (&self.request.origin.gateway, &self.request.origin.request_id);
+        let origin = &self.request.origin;
+        let (gateway, request_id) = (&*codec::stored_gateway(origin), &origin.request_id);
         let fingerprint = KeyId::from_bytes(self.request.fingerprint.digest).to_string();
         let mut data = Vec::with_capacity(256);
         serde_json::to_writer(&mut data, &Data { fingerprint, gateway, request_id })

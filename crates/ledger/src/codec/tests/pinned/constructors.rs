@@ -5,11 +5,11 @@ use std::{sync::Arc, time::Duration};
 use http::{HeaderMap, HeaderName, StatusCode};
 use hyper::ext::ReasonPhrase;
 use oncegate_core::domain::{
-    Annex, AttemptId, BodyMode, ClientRequest, FencingToken, Fingerprint, Intent, NextHop, Note,
-    Origin, Recipe, Record, Retention, StoredBody, StoredResponse, Timestamp, TracePoint,
+    Annex, AttemptId, BodyMode, ClientRequest, FencingToken, Fingerprint, Intent, Link, NextHop,
+    Note, Origin, Recipe, Record, Retention, StoredBody, StoredResponse, Timestamp, TracePoint,
 };
 
-use crate::{alias::Link, codec::sealed::add_envelope};
+use crate::codec::sealed::add_envelope;
 
 /// The notes that a response can get before its attempt is completed.
 #[derive(Default)]
@@ -25,13 +25,13 @@ pub(super) fn origin(
     trace: Option<TracePoint>,
     link: Option<Link>,
 ) -> Origin {
-    let origin = Origin {
+    Origin {
         route: route.into(),
         gateway: gateway.into(),
         request_id: request_id.into(),
         trace,
-    };
-    link.into_iter().fold(origin, |origin, link| link.add_to(&origin))
+        link: link.map(Arc::new),
+    }
 }
 
 /// `pointers` are the ignored members of JSON, and `fields` the ignored names of a query or a form.

@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use hyper::ext::ReasonPhrase;
 use oncegate_core::domain::{
     Annex, AttemptLimit, BodyPlace, Cause, ClientRequest, FencingToken, Fingerprint, Forwarded,
-    Intent, KeyForm, NextHop, Origin, Outline, Record, ReplacedKey, ResendMark, Retention,
+    Intent, KeyForm, Link, NextHop, Origin, Outline, Record, ReplacedKey, ResendMark, Retention,
     Sighting, StoredBody, StoredResponse, TracePoint,
 };
 
@@ -14,7 +14,7 @@ use super::{
     Random,
     constructors::{self, EarlyNotes},
 };
-use crate::{alias::Link, codec::Stored};
+use crate::codec::Stored;
 
 pub(super) fn open_key(random: &mut Random) -> Stored {
     Stored::Intent { intent: intent(random), ended_at: random.maybe(Random::time) }
