@@ -4,7 +4,6 @@
 
 mod dependencies;
 mod imports;
-mod notes;
 mod tokens;
 
 use std::{
