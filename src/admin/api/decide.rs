@@ -5,7 +5,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, header::WARNING};
 use oncegate_core::{
-    domain::{FencingToken, KeyId, Note, StoredResponse},
+    domain::{FencingToken, KeyId, NoteKind, StoredResponse},
     header_value,
     telemetry::{Act, Audit},
 };
@@ -85,7 +85,7 @@ pub(super) async fn resolve(
         Audit { status: Some(status), ..visitor.audit(Act::Resolve, key, reason, actor)? };
     let mut response = response(status, headers, self::body(body, body_base64)?)?;
     if let Some(operator) = visitor.operator.filter(|_| visitor.signs) {
-        Note::DecidedBy.set_text(&mut response.headers, &operator);
+        response.note(NoteKind::DecidedBy, operator.as_bytes());
     }
     decide(api, decision, fencing_token, move |api, attempt| {
         store_answer(api, key, attempt, response)

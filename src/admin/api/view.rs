@@ -3,9 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap, ops::Not, time::Duration};
 
 use oncegate_core::{
-    domain::{
-        BodyMode, Cause, Clock, KeyId, Note, Notes, Probed, Timestamp, is_releasable_failure,
-    },
+    domain::{BodyMode, Cause, Clock, KeyId, NoteKind, Probed, Timestamp, is_releasable_failure},
     telemetry::{Act, Noted, noted},
 };
 use oncegate_ledger::{Answer, Entry, KeyState, Page};
@@ -209,7 +207,7 @@ fn may_still_run(entry: &Entry, age: Duration, directory: &dyn Directory) -> u64
 
 /// Reads the note in the stored answer, or else the memory of this gateway.
 fn decided_by(entry: &Entry) -> Option<String> {
-    entry.notes().text(Note::DecidedBy).or_else(|| {
+    entry.answer.as_ref().and_then(|answer| answer.decided_by.clone()).or_else(|| {
         let action = if entry.answer.is_some() { Act::Resolve } else { Act::Force };
         noted(&entry.key).1.into_iter().find_map(|noted| {
             let Noted::Decided(_, audit) = noted else { return None };
@@ -221,7 +219,7 @@ fn decided_by(entry: &Entry) -> Option<String> {
 
 /// Only the memory of the gateway that has erased the response knows.
 fn erased_by(entry: &Entry) -> Option<String> {
-    entry.notes().has(Note::Erased).then_some(())?;
+    entry.has_note(NoteKind::Erased).then_some(())?;
     noted(&entry.key).1.into_iter().rev().find_map(|noted| {
         let Noted::Decided(_, audit) = noted else { return None };
         audit.operator.as_deref().filter(|_| audit.action == Act::Erase).map(str::to_owned)
@@ -270,19 +268,15 @@ fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
 }
 
 fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> ResponseView<'_> {
-    let mut headers: Vec<&str> = answer.headers.iter().map(http::HeaderName::as_str).collect();
-    let notes = Notes::split(&answer.headers, |note| {
-        headers.retain(|name| *name != note.as_str());
-        None
-    });
+    let headers = answer.headers.iter().map(http::HeaderName::as_str).collect();
     let is_failure = is_releasable_failure(answer.status, attempt);
     // Scripts release each key that is `releasable`, so the other 4xx have a member of their own.
     let is_releasable =
         is_event || is_order || is_failure && matches!(answer.status.as_u16(), 404 | 405 | 500..);
     ResponseView {
         body_bytes: answer.body,
-        encrypted: notes.has(Note::Sealed),
-        erased: notes.has(Note::Erased),
+        encrypted: answer.notes.contains(&NoteKind::Sealed),
+        erased: answer.notes.contains(&NoteKind::Erased),
         headers,
         order: is_order,
         releasable: is_releasable,

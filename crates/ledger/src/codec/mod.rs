@@ -18,14 +18,14 @@ mod traced;
 mod wire;
 
 use bytes::Bytes;
-use http::HeaderValue;
 use oncegate_core::domain::{
-    Annex, BodyPlace, Fingerprint, Intent, KeyId, Note, Outline, Record, Timestamp, TracePoint,
+    Annex, BodyPlace, Fingerprint, Intent, KeptName, KeyId, Outline, Record, Timestamp, TracePoint,
 };
 
 use self::readable::Summary;
 pub(crate) use self::sealed::{SecretName, secret_name};
 pub use self::{
+    head::{Note, as_stored},
     note::{decode_note, encode_note},
     origin::stored_gateway,
     sealed::AnswerSecrets,
@@ -68,7 +68,7 @@ pub enum DecodeError {
 }
 
 /// What precedes the compact value: a kept name, whether the stamp is confirmed, the outline and the trace.
-type Preamble<'a> = (Option<&'a HeaderValue>, bool, Option<Outline>, Option<TracePoint>);
+type Preamble<'a> = (Option<&'a [u8]>, bool, Option<Outline>, Option<TracePoint>);
 
 /// The version of a plain value. Each of the following adds to it.
 const PLAIN: u8 = 1;
@@ -133,10 +133,9 @@ impl Codec {
 
     fn record(&self, record: &Record, is_confirmed: bool) -> Vec<u8> {
         let summary = self.has_summary.then(|| readable::of_record(record));
-        let name = Note::Name.get(&record.response.headers);
+        let name = record.name.as_ref().map(|name| &*name.0);
         let preamble = (name, is_confirmed, record.fingerprint.outline, record.origin.trace);
-        let envelope = sealed::envelope(&record.response);
-        let value = wire::Value::of_record(record, envelope.as_deref());
+        let value = wire::Value::of_record(record);
         encode(summary.as_ref(), &value, preamble, record.response.annex().is_some())
     }
 
@@ -209,9 +208,9 @@ impl Stored {
         (origin.trace, fingerprint.outline) = (trace, readable::outline(line));
         // A damaged name must not stop a replay.
         if let (Self::Completed(record), Some(name)) = (&mut stored, readable::name(line))
-            && let Ok(name) = HeaderValue::from_maybe_shared(bytes.slice_ref(name))
+            && name.iter().all(|byte| !byte.is_ascii_control() || *byte == b'\t')
         {
-            Note::Name.set(&mut record.response.headers, name);
+            record.name = Some(KeptName(name.into()));
         }
         Ok(stored)
     }
@@ -230,10 +229,10 @@ fn encode(
         + part(trace.is_some(), TRACE)
         + part(has_annex, ANNEX)
         + value.extension();
-    let mut bytes = Vec::with_capacity(USUAL_SIZE + name.map_or(0, HeaderValue::len));
+    let mut bytes = Vec::with_capacity(USUAL_SIZE + name.map_or(0, <[u8]>::len));
     bytes.push(version);
     if has_line {
-        readable::add(name.map(HeaderValue::as_bytes), summary, is_confirmed, outline, &mut bytes);
+        readable::add(name, summary, is_confirmed, outline, &mut bytes);
     }
     if let Some(trace) = trace {
         traced::add(trace, &mut bytes);

@@ -1,7 +1,7 @@
 //! Encrypts and decrypts responses. All of this is a stored format, which `tests/sealed.rs` describes.
 //!
 //! A sealed response is a [`StoredResponse`] too, so ledgers store, sweep and move it without a secret.
-//! Its status is readable, the note [`Sealed`](Note::Sealed) holds its encrypted head, and its
+//! Its status is readable, the note [`Sealed`](NoteKind::Sealed) holds its encrypted head, and its
 //! body is encrypted by itself. So a ledger can drop the body, or store it apart.
 
 use std::{fmt, sync::Arc};
@@ -11,10 +11,8 @@ use aws_lc_rs::{
     hkdf::{HKDF_SHA256, Salt},
     hmac, rand,
 };
-use base64::{Engine, prelude::BASE64_STANDARD};
-use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, StatusCode};
-use oncegate_core::domain::{FencingToken, KeyId, Note, Record, StoredBody, StoredResponse};
+use http::StatusCode;
+use oncegate_core::domain::{FencingToken, KeyId, NoteKind, Record, StoredBody, StoredResponse};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -73,18 +71,13 @@ const SALT_LENGTH: usize = 32;
 const CHANGED: DecodeError = DecodeError::Corrupt("its encrypted response was changed");
 
 /// The name of the secret, the salt and the encrypted head. `None` unless `response` is sealed.
-pub(super) fn envelope(response: &StoredResponse) -> Option<Vec<u8>> {
-    BASE64_STANDARD.decode(Note::Sealed.get(&response.headers)?).ok()
+pub(super) fn envelope(response: &StoredResponse) -> Option<&[u8]> {
+    response.notes.get(NoteKind::Sealed)?.content.as_deref()
 }
 
 /// `None` unless `response` is sealed.
 pub(crate) fn secret_name(response: &StoredResponse) -> Option<SecretName> {
     envelope(response)?.first_chunk().copied()
-}
-
-pub(super) fn add_envelope(headers: &mut HeaderMap, envelope: &[u8]) {
-    let text = HeaderValue::from_maybe_shared(Bytes::from(BASE64_STANDARD.encode(envelope)));
-    Note::Sealed.set(headers, text.expect("base64 is a valid value"));
 }
 
 // === impl AnswerSecrets ===
@@ -140,13 +133,12 @@ impl AnswerSecrets {
         let mut envelope = Vec::with_capacity(USUAL_SIZE);
         envelope.extend_from_slice(&secret.name);
         envelope.extend_from_slice(&salt);
-        let head =
-            PlainHead { reason: head::reason(response), headers: head::lines(&response.headers) };
+        let head = PlainHead { reason: head::reason(response), headers: head::lines(response) };
         let mut envelope = postcard::to_extend(&head, envelope).expect("a vector grows as needed");
         cipher.seal(Part::Head, &mut envelope, NAME_LENGTH + SALT_LENGTH);
-        let mut headers = response.notes();
-        add_envelope(&mut headers, &envelope);
-        let body = match &response.body {
+        let mut sealed = response.bare();
+        sealed.note(NoteKind::Sealed, envelope);
+        sealed.body = match &response.body {
             StoredBody::Kept(body) => {
                 let mut bytes = Vec::with_capacity(body.len() + StoredResponse::SEAL_LENGTH);
                 bytes.extend_from_slice(body);
@@ -155,7 +147,7 @@ impl AnswerSecrets {
             }
             StoredBody::Dropped | StoredBody::Apart(_) => StoredBody::Dropped,
         };
-        Some(StoredResponse { status: response.status, reason: None, headers, body })
+        Some(sealed)
     }
 
     /// Decrypts the response of a record, if it is sealed.
@@ -164,7 +156,7 @@ impl AnswerSecrets {
         if !sealed.is_sealed() {
             return Ok(record);
         }
-        let mut envelope = envelope(sealed).ok_or(CHANGED)?;
+        let mut envelope = envelope(sealed).ok_or(CHANGED)?.to_vec();
         let (name, rest) = envelope.split_first_chunk_mut::<NAME_LENGTH>().ok_or(CHANGED)?;
         let (salt, head) = rest.split_first_chunk_mut::<SALT_LENGTH>().ok_or(CHANGED)?;
         let secret = self.secrets.iter().find(|secret| secret.name == *name);
@@ -182,12 +174,9 @@ impl AnswerSecrets {
             }
             StoredBody::Dropped | StoredBody::Apart(_) => sealed.body.clone(),
         };
-        let response = StoredResponse {
-            status: sealed.status,
-            reason: reason.as_ref().map(head::phrase).transpose()?,
-            headers: head::headers(headers)?,
-            body,
-        };
+        let reason = reason.as_ref().map(head::phrase).transpose()?;
+        let (headers, notes) = head::read(headers)?;
+        let response = StoredResponse { status: sealed.status, reason, headers, body, notes };
         Ok(Arc::new(Record { response, ..Arc::unwrap_or_clone(record) }))
     }
 }

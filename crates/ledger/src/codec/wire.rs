@@ -8,8 +8,8 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{HeaderName, StatusCode};
 use oncegate_core::domain::{
-    self, AttemptId, BodyMode, BodyPlace, FencingToken, Note, Recipe, Retention, StoredResponse,
-    Timestamp,
+    self, AttemptId, BodyMode, BodyPlace, FencingToken, NoteKind, Recipe, Retention,
+    StoredResponse, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ use super::{
     origin::StoredOrigin,
     raw::Raw,
     request::ClientRequest,
-    sealed::add_envelope,
+    sealed::envelope,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -147,9 +147,9 @@ impl<'a> Value<'a> {
         }
     }
 
-    pub(super) fn of_record(record: &'a domain::Record, envelope: Option<&'a [u8]>) -> Self {
+    pub(super) fn of_record(record: &'a domain::Record) -> Self {
         let response = &record.response;
-        let mut completed = Record {
+        let completed = Record {
             attempt_id: record.attempt_id,
             attempt: record.attempt,
             token: record.token.get(),
@@ -158,23 +158,18 @@ impl<'a> Value<'a> {
             completed_at: record.completed_at.as_millis(),
             expires_at: record.expires_at.as_millis(),
             status: response.status.as_u16(),
-            headers: head::lines(&response.headers),
+            headers: head::lines(response),
             body: match &response.body {
                 domain::StoredBody::Kept(body) => Some(Raw(body)),
                 domain::StoredBody::Dropped | domain::StoredBody::Apart(_) => None,
             },
         };
-        // It is in the line of JSON, where earlier releases don't take it for a header.
-        completed.headers.retain(|(name, _)| !Note::Name.is_in(name));
         let place = match response.body {
             domain::StoredBody::Apart(it) => Some(Place { id: it.id, length: it.length as u64 }),
             domain::StoredBody::Kept(_) | domain::StoredBody::Dropped => None,
         };
-        match (envelope, place, head::reason(response)) {
-            (Some(envelope), place, _) => {
-                completed.headers.retain(|(name, _)| !Note::Sealed.is_in(name));
-                Self::Sealed(completed, Raw(envelope), place)
-            }
+        match (envelope(response), place, head::reason(response)) {
+            (Some(envelope), place, _) => Self::Sealed(completed, Raw(envelope), place),
             (None, Some(place), reason) => Self::CompletedApart(completed, reason, place),
             (None, None, Some(reason)) => Self::CompletedWithReason(completed, reason),
             (None, None, None) => Self::Completed(completed),
@@ -211,7 +206,7 @@ impl<'a> Value<'a> {
             }
             Self::Sealed(record, envelope, place) => {
                 let mut record = record.into_domain(whole, None, place)?;
-                add_envelope(&mut record.response.headers, envelope.0);
+                record.response.note(NoteKind::Sealed, envelope.0);
                 Ok(Stored::Completed(record))
             }
         }
@@ -255,7 +250,8 @@ impl Record<'_> {
         reason: Option<&Raw<'_>>,
         place: Option<Place>,
     ) -> Result<domain::Record, DecodeError> {
-        let (reason, headers) = (reason.map(phrase).transpose()?, head::headers(self.headers)?);
+        let reason = reason.map(phrase).transpose()?;
+        let (headers, notes) = head::read(self.headers)?;
         let status = StatusCode::from_u16(self.status)
             .map_err(|_invalid| DecodeError::Corrupt("the status"))?;
         let body = match (place, self.body) {
@@ -273,7 +269,8 @@ impl Record<'_> {
             token: FencingToken::new(self.token),
             fingerprint: self.fingerprint.into_domain()?,
             origin: self.origin.into_domain(),
-            response: StoredResponse { status, reason, headers, body },
+            response: StoredResponse { status, reason, headers, body, notes },
+            name: None,
             completed_at: Timestamp::from_millis(self.completed_at),
             expires_at: Timestamp::from_millis(self.expires_at),
         })

@@ -25,7 +25,7 @@ pub fn erasable(state: State) -> Result<Record, EraseError> {
     match state {
         State::Absent => Err(DecideError::Absent.into()),
         State::InProgress(_) | State::Unknown(_) => Err(EraseError::NotCompleted),
-        State::Completed(record) => Ok(Record { response: record.response.erased(), ..record }),
+        State::Completed(record) => Ok(record.erased()),
     }
 }
 

@@ -35,7 +35,8 @@ pub fn may_free(intent: &Intent) -> bool {
 /// The same response means that its own write has succeeded. Any other was stored by an operator.
 pub fn found_completed(own: &Record, stored: Record) -> Ended {
     // An operator can erase a response before the reply to its commit arrives.
-    if stored.response == own.response || stored.response == own.response.erased() {
+    let is_same = |own: &Record| stored.response == own.response && stored.name == own.name;
+    if is_same(own) || is_same(&own.erased()) {
         Ended::Completed(Arc::new(stored))
     } else {
         Ended::Decided(Arc::new(stored))

@@ -1,7 +1,7 @@
 //! What a completed key keeps of its request with `store_key: always`.
 
 use http::StatusCode;
-use oncegate_core::domain::{Annex, Cause, Note, StoredKey, StoredResponse};
+use oncegate_core::domain::{Annex, Cause, StoredKey, StoredResponse};
 
 use super::{
     operator::{OperatorHarness, start},
@@ -60,9 +60,9 @@ pub async fn a_key_keeps_its_name_however_it_is_completed_until_it_is_erased<H: 
         assert_eq!((entry.request.clone(), entry.annex.clone()), kept, "key {number}");
         let in_list = listed.iter().find(|it| it.key == key).unwrap();
         assert_eq!((&in_list.request, &in_list.annex), (&entry.request, &entry.annex));
-        assert!(!entry.notes().has(Note::Name));
         let stored = completed(begin(&ledger, request(number)).await);
-        assert_eq!(sealing.open(&key, stored).unwrap().response, response(number));
+        let replayed = sealing.open(&key, stored).unwrap();
+        assert_eq!((&replayed.response, &replayed.name), (&response(number), &None));
     }
     for key in [request(1).key, request(2).key] {
         let erased = operator.erase(key).await.unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use oncegate_core::{
-    domain::{FencingToken, Intent, KeyId, Note, Record, StoredBody, StoredResponse, Timestamp},
+    domain::{FencingToken, Intent, KeyId, Record, StoredBody, StoredResponse, Timestamp},
     telemetry,
 };
 use oncegate_ledger::{
@@ -64,18 +64,14 @@ pub(crate) fn of_intent(
 /// It is a record that has always been expired. So the key counts as absent, and the first sweep after
 /// the roll call deletes it. While no key expires, older builds take it for a response without a body.
 pub(crate) fn of_release(settings: &Settings, key: &KeyId, released: &Stored) -> (i64, Bytes) {
-    let response = StoredResponse {
-        status: StatusCode::NO_CONTENT,
-        reason: None,
-        headers: HeaderMap::new(),
-        body: StoredBody::Dropped,
-    };
-    let mut record = match released {
+    let response =
+        StoredResponse::new(StatusCode::NO_CONTENT, HeaderMap::new(), StoredBody::Dropped);
+    let record = match released {
         Stored::Intent { intent, .. } => intent.clone().complete(response, RELEASED),
         Stored::Completed(record) => Record { response, ..record.clone() },
     };
-    Note::Name.remove(&mut record.response.headers);
-    of_record(settings, key, &Record { completed_at: RELEASED, expires_at: RELEASED, ..record })
+    let marker = Record { name: None, completed_at: RELEASED, expires_at: RELEASED, ..record };
+    of_record(settings, key, &marker)
 }
 
 pub(crate) fn is_marker(row: &Row) -> bool {

@@ -66,7 +66,7 @@ async fn a_replayed_redirect_and_a_replayed_response_without_a_key_survive_their
         if is_redirect {
             response.status = http::StatusCode::TEMPORARY_REDIRECT;
             let next = NextHop { digest: [0; 32], retention: Duration::from_hours(48) };
-            next.write(&mut response.headers);
+            next.write(&mut response);
         }
         let standby = world.cluster.backup();
         executing(&dead.ledger, payment()).await.commit(response.clone()).await.unwrap();

@@ -11,7 +11,7 @@ use oncegate_core::{
     BoxError,
     domain::{KeyId, NextHop, Receipt, Recipe, StoredBody, StoredResponse, Subject},
 };
-use oncegate_ledger::Replacement;
+use oncegate_ledger::{Replacement, codec};
 use tower::Service;
 
 use super::{
@@ -104,7 +104,7 @@ where
     {
         let next =
             redirect::next_hop(subject, sent.recipe, location, sent.in_flight.scope(), route);
-        Box::pin(next).await.write(&mut stored.headers);
+        Box::pin(next).await.write(stored);
     }
     execution
 }
@@ -191,17 +191,11 @@ fn apply<B>(
         parts.headers.remove(Receipt::REPLAYED);
     }
     headers::strip_response(&mut parts.headers, parts.status);
-    let stored = StoredResponse {
-        status: parts.status,
-        reason: reason(&parts),
-        headers: headers::storable_copy(
-            &parts.headers,
-            &settings.replay_header,
-            &settings.drop_headers,
-        ),
-        body,
-    }
-    .compact();
+    let kept =
+        headers::storable_copy(&parts.headers, &settings.replay_header, &settings.drop_headers);
+    let stored =
+        StoredResponse { reason: reason(&parts), ..StoredResponse::new(parts.status, kept, body) };
+    let stored = codec::as_stored(stored).compact();
     let live = Box::new(Response::from_parts(parts, live));
     match meaning {
         Meaning::InUse => Execution::InUse { response: stored, live },
@@ -217,7 +211,7 @@ fn only_status<B>(status: StatusCode, error: &BoxError, can_settle: bool) -> Exe
     let reason = if is_late { Unanswered::TimedOut } else { Unanswered::Interrupted };
     live.extensions_mut().insert(Refusal::Unanswered { reason, can_settle });
     let headers = HeaderMap::new();
-    let stored = StoredResponse { status, reason: None, headers, body: StoredBody::Dropped };
+    let stored = StoredResponse::new(status, headers, StoredBody::Dropped);
     Execution::Answered { stored, disposition: Disposition::Unknown, live }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header::SET_COOKIE};
 use oncegate_core::{
-    domain::{Notes, Record, StoredBody, StoredResponse},
+    domain::{NoteKind, Record, StoredBody, StoredResponse},
     telemetry::Outcome,
 };
 
@@ -105,7 +105,7 @@ pub(super) fn refuse<B>(
     (Box::new(response), Outcome::Refused(problem.code))
 }
 
-/// A stored response as this request gets it: without notes, and with the request's own `echo_headers`.
+/// A stored response as this request gets it, with the request's own `echo_headers`.
 fn stored<B>(
     response: &StoredResponse,
     body: Bytes,
@@ -119,14 +119,14 @@ fn stored<B>(
     }
     let headers = answer.headers_mut();
     headers.clone_from(&response.headers);
-    let notes = Notes::split(response.headers.keys(), |note| headers.remove(note));
     if !route.settings.echo_headers.is_empty() {
         let echoed = route.settings.echo_headers.iter().flat_map(|name| {
             call.subject.headers.get_all(name).iter().map(move |line| (name.clone(), line.clone()))
         });
         headers.extend(echoed.collect::<HeaderMap>());
     }
-    if notes.cookies_at.is_some_and(|sent_at| !cookies::may_replay(&sent_at, call, route)) {
+    if response.notes.has(NoteKind::CookiesAt) && !cookies::may_replay(&response.notes, call, route)
+    {
         headers.remove(SET_COOKIE);
     }
     answer

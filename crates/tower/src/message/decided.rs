@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode};
 use oncegate_core::domain::{StoredBody, StoredResponse};
+use oncegate_ledger::codec;
 
 use super::headers::storable;
 
@@ -51,5 +52,5 @@ pub fn response(status: u16, headers: HeaderMap, body: Bytes) -> Result<StoredRe
             "headers: {name} belongs to one message or caller and is never stored"
         ));
     }
-    Ok(StoredResponse { status, reason: None, headers, body: StoredBody::Kept(body) }.compact())
+    Ok(codec::as_stored(StoredResponse::new(status, headers, StoredBody::Kept(body))).compact())
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, Note, References};
+use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, NoteKind, References};
 use oncegate_ledger::Entry;
 
 use super::{
@@ -56,7 +56,7 @@ pub(super) fn paid(entry: &Entry, directory: &dyn Directory) -> Option<Paid> {
         302 | 303 => Paid::Redirect,
         _ => return None,
     };
-    (!entry.notes().has(Note::NextHop) && !directory.is_event(entry)).then_some(paid)
+    (!entry.has_note(NoteKind::NextHop) && !directory.is_event(entry)).then_some(paid)
 }
 
 fn unquoted(key: &str) -> Option<IdempotencyKey> {

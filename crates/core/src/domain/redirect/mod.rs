@@ -4,9 +4,9 @@ mod target;
 
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header::LOCATION};
+use http::{HeaderMap, Method, StatusCode, header::LOCATION};
 
-use super::{KeyId, Note};
+use super::{KeyId, NoteKind, StoredResponse};
 
 /// Links a stored redirect to the request that follows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,18 +43,17 @@ impl NextHop {
         longest.map_or(FOREVER, |longest| longest.min(FOREVER))
     }
 
-    pub(crate) fn read(note: &HeaderValue) -> Option<Self> {
-        let (digest, millis) = note.to_str().ok()?.split_once(' ')?;
+    pub(crate) fn read(note: &str) -> Option<Self> {
+        let (digest, millis) = note.split_once(' ')?;
         let digest = *digest.parse::<KeyId>().ok()?.as_bytes();
         Some(Self { digest, retention: Duration::from_millis(millis.parse().ok()?) })
     }
 
-    pub fn write(self, headers: &mut HeaderMap) {
+    pub fn write(self, response: &mut StoredResponse) {
         // Redirects that never expire all end on the last day, so they share a partition of the
         // record store.
         let millis =
             if self.retention < FOREVER { self.retention.as_millis() } else { u64::MAX.into() };
-        let text = format!("{} {millis}", KeyId::from_bytes(self.digest));
-        Note::NextHop.set(headers, HeaderValue::try_from(text).expect("digits are valid"));
+        response.note(NoteKind::NextHop, format!("{} {millis}", KeyId::from_bytes(self.digest)));
     }
 }

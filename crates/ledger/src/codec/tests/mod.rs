@@ -1,5 +1,6 @@
 //! Values are read as they were written, and everything else is refused.
 
+mod notes;
 mod pinned;
 mod sealed;
 
@@ -10,8 +11,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use hyper::ext::ReasonPhrase;
 use oncegate_core::domain::{
     Annex, AttemptId, BodyMode, BodyPlace, Cause, ClientRequest, FencingToken, Fingerprint, Intent,
-    KeyId, Note, Origin, Outline, Recipe, Record, Retention, StoredBody, StoredKey, StoredResponse,
-    Timestamp, TracePoint,
+    KeptName, KeyId, Origin, Outline, Recipe, Record, Retention, StoredBody, StoredKey,
+    StoredResponse, Timestamp, TracePoint,
 };
 use proptest::{collection::vec, option, prelude::*, strategy::ValueTree};
 
@@ -98,7 +99,10 @@ fn response() -> impl Strategy<Value = StoredResponse> {
     let reason = option::of("[ -~]{0,9}")
         .prop_map(|text| text.map(|text| ReasonPhrase::try_from(text).unwrap()));
     (100_u16..1000, reason, headers(), body).prop_map(|(status, reason, headers, body)| {
-        StoredResponse { status: StatusCode::from_u16(status).unwrap(), reason, headers, body }
+        StoredResponse {
+            reason,
+            ..StoredResponse::new(StatusCode::from_u16(status).unwrap(), headers, body)
+        }
     })
 }
 
@@ -124,6 +128,7 @@ fn record() -> impl Strategy<Value = Stored> {
                 fingerprint,
                 origin,
                 response,
+                name: None,
                 completed_at: Timestamp::from_millis(completed_at),
                 expires_at: Timestamp::from_millis(expires_at),
             })
@@ -255,7 +260,7 @@ proptest! {
     fn a_name_is_only_in_the_line_of_json(unnamed in record(), name in "[a-z=&%_-]{1,99}") {
         let mut named = unnamed.clone();
         let Stored::Completed(record) = &mut named else { unreachable!() };
-        Note::Name.set(&mut record.response.headers, name.parse().unwrap());
+        record.name = Some(KeptName(name.as_bytes().into()));
         let without = readable(&unnamed);
         let end = |bytes: &[u8]| bytes[1..].iter().position(|byte| *byte == b'\n').unwrap() + 1;
         for bytes in [compact(&named), readable(&named)] {
@@ -274,7 +279,7 @@ proptest! {
         record.origin.request_id = MARK.into();
         record.response.body = StoredBody::Kept(format!("{MARK}\n").into());
         if is_named {
-            Note::Name.set(&mut record.response.headers, "a=1".parse().unwrap());
+            record.name = Some(KeptName((*b"a=1").into()));
         }
         let (key, record) = (crate::suite::stalls::form().key, record.clone());
         for codec in [Codec::default(), Codec::default().with_summary()] {
@@ -295,7 +300,7 @@ proptest! {
         let references = Some(StoredKey::Plain([1, b'a', 1, b'7'].into()));
         let intent = Intent { annex: Annex { references, ..Annex::default() }.shared(), ..intent };
         let (status, body) = (StatusCode::from_u16(status).unwrap(), StoredBody::Dropped);
-        let response = StoredResponse { status, reason: None, headers: HeaderMap::new(), body };
+        let response = StoredResponse::new(status, HeaderMap::new(), body);
         let record = intent.clone().complete(response, Timestamp::from_millis(5));
         for (stored, has_annex) in [(Stored::Intent { intent, ended_at }, true), (Stored::Completed(record), status.is_server_error())] {
             let bytes = Bytes::from(compact(&stored));

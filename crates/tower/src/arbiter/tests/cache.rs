@@ -19,12 +19,11 @@ fn executed(lines: usize, body: usize) -> Record {
         let name = HeaderName::from_bytes(format!("x-header-{line}").as_bytes()).unwrap();
         headers.append(name, HeaderValue::from_str("0123456789abcdef").unwrap());
     }
-    let response = StoredResponse {
-        status: StatusCode::CREATED,
-        reason: None,
+    let response = StoredResponse::new(
+        StatusCode::CREATED,
         headers,
-        body: StoredBody::Kept(vec![b'x'; body].into()),
-    };
+        StoredBody::Kept(vec![b'x'; body].into()),
+    );
     Record {
         attempt_id: AttemptId::random(),
         attempt: 1,
@@ -42,6 +41,7 @@ fn executed(lines: usize, body: usize) -> Record {
             link: None,
         },
         response: response.compact(),
+        name: None,
         completed_at: Timestamp::from_millis(0),
         expires_at: Timestamp::from_millis(0),
     }

@@ -1,7 +1,7 @@
 //! With `answer_secrets`, a response and its copy under an alias are encrypted in the ledger, and clear for clients.
 
 use http::header::SET_COOKIE;
-use oncegate_core::domain::Note;
+use oncegate_core::domain::NoteKind;
 use oncegate_ledger::{Ledger, Sealing, codec::AnswerSecrets};
 
 use super::{
@@ -57,7 +57,7 @@ async fn no_cookie_is_stored_in_clear_text_whenever_a_reload_removes_the_secret(
     fn logged_in(live: u32) -> Execution<u32> {
         let Execution::Answered { mut stored, disposition, .. } = paid(live) else { panic!() };
         stored.headers.insert(SET_COOKIE, HeaderValue::from_static("session=1"));
-        Note::CookiesAt.set(&mut stored.headers, START.as_millis().into());
+        stored.note(NoteKind::CookiesAt, START.as_millis().to_string());
         Execution::Answered { stored, disposition, live }
     }
     for millis in 0..50 {

@@ -147,7 +147,7 @@ async fn a_tombstone_answers_every_retry_and_nothing_runs_again() {
         .request_ending("a", |live| {
             let headers = HeaderMap::new();
             let body = StoredBody::Dropped;
-            let stored = StoredResponse { status: StatusCode::OK, reason: None, headers, body };
+            let stored = StoredResponse::new(StatusCode::OK, headers, body);
             Execution::Answered { stored, disposition: Disposition::Store, live }
         })
         .await;

@@ -32,11 +32,12 @@ impl Inquiry for Upstream {
 /// A world with an unknown key, and the upstream that knows the outcome after `takes`.
 async fn lost(takes: Duration, answer: Option<&'static str>) -> (World, Arc<Upstream>) {
     let world = World::new();
-    let answer = answer.map(|body| StoredResponse {
-        status: StatusCode::CREATED,
-        reason: None,
-        headers: HeaderMap::new(),
-        body: StoredBody::Kept(Bytes::from_static(body.as_bytes())),
+    let answer = answer.map(|body| {
+        StoredResponse::new(
+            StatusCode::CREATED,
+            HeaderMap::new(),
+            StoredBody::Kept(Bytes::from_static(body.as_bytes())),
+        )
     });
     let (ledger, asked) = (Arc::clone(&world.ledger), AtomicU32::new(0));
     let upstream = Arc::new(Upstream { ledger, takes, answer: Mutex::new(answer), asked });

@@ -216,7 +216,7 @@ fn answered(number: u32, status: u16) -> Execution<u32> {
     let status = StatusCode::from_u16(status).unwrap();
     let disposition = Responses::default().disposition(status, false, 1);
     let body = StoredBody::Kept(Bytes::from(number.to_string()));
-    let stored = StoredResponse { status, reason: None, headers: HeaderMap::new(), body };
+    let stored = StoredResponse::new(status, HeaderMap::new(), body);
     Execution::Answered { stored, disposition, live: number }
 }
 

@@ -1,6 +1,6 @@
 //! For how long, and under which ids, cookies are replayed.
 
-use oncegate_core::domain::{CallerRule, Cookie, Identity, Note, ScopePart};
+use oncegate_core::domain::{CallerRule, Cookie, Identity, ScopePart};
 use oncegate_ledger::{Sealing, codec::AnswerSecrets};
 
 use super::*;
@@ -29,7 +29,7 @@ async fn gets_cookie(world: &World, status: StatusCode) -> bool {
     };
     let response = world.send_to(request, respond).await;
     assert_eq!(response.status(), status);
-    assert_eq!(Note::CookiesAt.get(response.headers()), None);
+    assert!(!response.headers().contains_key("oncegate-cookies-at"));
     response.headers().contains_key("set-cookie")
 }
 

@@ -4,7 +4,7 @@ use http::{
     HeaderMap, HeaderName,
     header::{CONNECTION, CONTENT_LENGTH, DATE, SERVER, SET_COOKIE, UPGRADE, WWW_AUTHENTICATE},
 };
-use oncegate_core::domain::Note;
+use oncegate_ledger::codec::Note;
 
 use super::{IDEMPOTENCY_ERROR_SOURCE, IDEMPOTENCY_EXPIRES, hop};
 

@@ -6,10 +6,8 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use hyper::ext::ReasonPhrase;
 use oncegate_core::domain::{
     Annex, AttemptId, BodyMode, ClientRequest, FencingToken, Fingerprint, Intent, Link, NextHop,
-    Note, Origin, Recipe, Record, Retention, StoredBody, StoredResponse, Timestamp, TracePoint,
+    NoteKind, Origin, Recipe, Record, Retention, StoredBody, StoredResponse, Timestamp, TracePoint,
 };
-
-use crate::codec::sealed::add_envelope;
 
 /// The notes that a response can get before its attempt is completed.
 #[derive(Default)]
@@ -77,32 +75,33 @@ pub(super) fn intent(
 /// Adds the notes in the same order as the gateway.
 pub(super) fn response(
     (status, reason): (StatusCode, Option<ReasonPhrase>),
-    mut headers: HeaderMap,
+    headers: HeaderMap,
     body: StoredBody,
     notes: EarlyNotes,
 ) -> StoredResponse {
+    let mut response = StoredResponse { reason, ..StoredResponse::new(status, headers, body) };
     if let Some(next_hop) = notes.next_hop {
-        next_hop.write(&mut headers);
+        next_hop.write(&mut response);
     }
     if let Some((cookie, sent_at)) = notes.cookie {
-        headers.append("set-cookie", cookie.parse().unwrap());
-        Note::CookiesAt.set(&mut headers, sent_at.as_millis().into());
+        response.headers.append("set-cookie", cookie.parse().unwrap());
+        response.note(NoteKind::CookiesAt, sent_at.as_millis().to_string());
     }
     if let Some(operator) = notes.decided_by {
-        Note::DecidedBy.set_text(&mut headers, &operator);
+        response.note(NoteKind::DecidedBy, operator);
     }
-    StoredResponse { status, reason, headers, body }
+    response
 }
 
 /// What encryption leaves of a response. Its real envelope has a random salt.
 pub(super) fn sealed(response: StoredResponse, envelope: &[u8]) -> StoredResponse {
-    let mut headers = response.notes();
-    add_envelope(&mut headers, envelope);
-    StoredResponse { reason: None, headers, ..response }
+    let mut sealed = response.bare();
+    sealed.note(NoteKind::Sealed, envelope);
+    StoredResponse { body: response.body, ..sealed }
 }
 
 pub(super) fn watched(mut record: Record, text: &str) -> Record {
-    Note::Watched.set_text(&mut record.response.headers, text);
+    record.response.note(NoteKind::Watched, text);
     record
 }
 
@@ -111,9 +110,9 @@ pub(super) fn tombstone(record: Record) -> Record {
 }
 
 pub(super) fn erased(record: Record) -> Record {
-    Record { response: record.response.erased(), ..record }
+    Record::erased(&{ record })
 }
 
 pub(super) fn for_alias(record: Record) -> Record {
-    Record { response: record.response.for_alias(), ..record }
+    Record { response: record.response.for_alias(), name: None, ..record }
 }

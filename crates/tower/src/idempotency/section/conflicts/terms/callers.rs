@@ -1,7 +1,8 @@
 //! Terms about scopes, verifiers, webhooks, references and browsers.
 
 use http::{HeaderName, header};
-use oncegate_core::domain::{CallerRule, Note, ReferenceSource, ScopePart};
+use oncegate_core::domain::{CallerRule, NoteKind, ReferenceSource, ScopePart};
+use oncegate_ledger::codec::Note;
 
 use crate::{
     idempotency::{
@@ -123,7 +124,7 @@ pub(crate) const DESCRIBES_RESPONSE: Term = This(|facts, text| {
     names_header(facts.get("replay_header").and_then(|field| field.text()), text)
         || ["content-", "access-control-"].iter().any(|prefix| name.starts_with(prefix))
         || name == header::LOCATION.as_str()
-        || Note::NextHop.is_in(&name)
+        || Note::kind_in(&name) == Some(NoteKind::NextHop)
 });
 
 /// A required cookie in `scope`.
