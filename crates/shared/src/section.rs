@@ -59,8 +59,7 @@ pub const WRITE_BACK: Field = Field::default(
     Shape::AnyOf(&[Shape::OneOf(&["off"]), Shape::Number(Measure::Size, MIB..=16 * GIB)]),
     "With `kind: postgres` or `redis`: the memory for the last changes of keys. The gateway writes them back if a failover loses them. With `off`, any loss stops the ledger.",
 )
-.only_for(&WRITE_BACK_KINDS)
-.extra();
+.only_for(&WRITE_BACK_KINDS);
 
 /// Refuses `write_back` in the section `ledger` of a `kind` that has no use for it.
 pub fn refuse_write_back(ledger: &Value<'_>, kind: &str) {

@@ -18,20 +18,17 @@ pub(super) const ADMIN: &[Field] = &[
         "operators",
         Shape::Named(OPERATOR),
         "People and scripts that use the API for keys, each with its own token. At most 256.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "sso",
         Shape::Section(SSO),
         "Accepts operators with a JWT, which an SSO proxy usually adds.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "tls",
         Shape::Section(tls::LISTEN),
         "With it, the address speaks HTTPS only, also for metrics and health checks. A change of the files needs no restart.",
-    )
-    .extra(),
+    ),
 ];
 
 const OPERATOR: &[Field] = &[

@@ -53,8 +53,7 @@ pub(super) const FILE: &[Field] = &[
         "verifiers",
         Shape::Named(verifiers::VERIFIER),
         "Ways to check who sent a request. Each has exactly one kind, like `jwt`.",
-    )
-    .extra(),
+    ),
     Field::mandatory(
         "routes",
         Shape::Filled(&Shape::Section(route::ROUTE)),

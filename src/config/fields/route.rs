@@ -18,8 +18,7 @@ pub(super) const ROUTE: &[Field] = &[
         "cors_origins",
         Shape::List(&Shape::Text(ORIGIN)),
         "The origins of pages that may read the gateway's errors, replays and headers, also with cookies. `*` adds all others, without cookies. The API still responds to preflights.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "idempotency",
         Shape::Section(Protection::FIELDS),
@@ -55,8 +54,7 @@ const MATCH: &[Field] = &[
         "path",
         Shape::AnyOf(&[PATH, Shape::Filled(&PATH)]),
         "The whole path, or a list of them. `{name}` stands for one segment, as in `/v2/payments/{id}/refund`. A route has `path` or `path_prefix`.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "path_prefix",
         Shape::AnyOf(&[PREFIX, Shape::Filled(&PREFIX)]),

@@ -15,17 +15,12 @@ pub(super) const TRACING: &[Field] = &[
     ),
     Field::optional(
         "headers",
-        Shape::Map(
-            &Text { pattern: HEADER_NAME, form: "the name of a header" },
-            &Shape::Password,
-        ),
+        Shape::Map(&Text { pattern: HEADER_NAME, form: "the name of a header" }, &Shape::Password),
         "Up to 64 headers for each export, like credentials. They are secrets, and a reload applies new ones.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "tls",
         Shape::Section(proxy::TLS),
         "The certificates for an `https` endpoint. Without it, the gateway trusts the CAs of the system.",
-    )
-    .extra(),
+    ),
 ];

@@ -3,6 +3,7 @@
 mod agreement;
 mod bypass;
 mod comparison;
+mod every_setting;
 mod healing;
 mod keys;
 mod lending;

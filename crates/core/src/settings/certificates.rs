@@ -30,9 +30,6 @@ pub const PRIVATE_KEY: &str = "The key of `certificate` as PEM, not encrypted.";
 
 pub const STORE: &[Field] = &[STORE_CA, SERVER_NAME, VERIFY, CERTIFICATE, KEY];
 
-/// The public settings of the record store have the three files only.
-pub const RECORDS: &[Field] = &[STORE_CA, SERVER_NAME.extra(), VERIFY.extra(), CERTIFICATE, KEY];
-
 const STORE_CA: Field = Field::optional(
     "ca",
     PATH,

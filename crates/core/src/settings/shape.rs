@@ -18,8 +18,6 @@ pub struct Field {
     pub shape: Shape,
     /// The description for `docs/reference/configuration.md` and for editors.
     pub about: &'static str,
-    /// Whether the table alone shows the setting, and compares it at a reload.
-    pub is_extra: bool,
     /// The field beside which this one is not mandatory and has no default.
     pub stand_in: Option<&'static str>,
     /// The values of the section's `kind` with which it has its default. Empty for all.
@@ -95,7 +93,7 @@ impl Field {
 
     pub const fn optional(key: &'static str, shape: Shape, about: &'static str) -> Self {
         let presence = Presence::Optional;
-        Self { key, presence, shape, about, is_extra: false, stand_in: None, kinds: &[] }
+        Self { key, presence, shape, about, stand_in: None, kinds: &[] }
     }
 
     pub const fn default(
@@ -109,11 +107,6 @@ impl Field {
 
     pub const fn not_built(key: &'static str, what: &'static str) -> Self {
         Self::optional(key, Shape::NotBuilt(what), what)
-    }
-
-    /// Marks a setting that the effective configuration and a reload take from the table. Every new one is.
-    pub const fn extra(self) -> Self {
-        Self { is_extra: true, ..self }
     }
 
     const fn is_mandatory(&self) -> bool {

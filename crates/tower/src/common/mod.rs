@@ -62,15 +62,13 @@ pub const PREVIOUS_KEY_SECRET: Field = Field::optional(
     "previous_key_secret",
     Shape::Secret,
     "The `key_secret` that this file replaces, or `none` if there was none. Retries still find the keys that were stored with it.",
-)
-.extra();
+);
 
 pub const ANSWER_SECRETS: Field = Field::optional(
     "answer_secrets",
     Shape::Filled(&Shape::Secret),
     "Encrypts stored responses. Up to 8 secrets, each 32 random bytes as base64. The first encrypts, and all decrypt. `none` in first place stores clear text.",
-)
-.extra();
+);
 
 pub const DRAIN_TIMEOUT: Field = Field::default(
     "drain_timeout",

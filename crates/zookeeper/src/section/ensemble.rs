@@ -73,16 +73,14 @@ const CREATE: Field = Field::default(
     "false",
     Shape::Flag,
     "Lets a gateway create a missing ledger. Only for tests, because retries then run again after a typo in `root` or a wipe. Otherwise create the ledger once, with `oncegate ledger init`.",
-)
-.extra();
+);
 
 /// Below the minimum, the last third is too small for the server itself.
 const HEAP: Field = Field::optional(
     "heap",
     Shape::Number(Measure::Size, 64 * MIB..=1024 * GIB),
     "The smallest server's heap, less what its other users need. For `-Xmx512m`, that is at most `512MiB`. New keys get 503 once the ledger takes two thirds of it. Without it, the servers can run out of memory.",
-)
-.extra();
+);
 
 /// Credentials of this gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

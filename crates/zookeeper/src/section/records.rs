@@ -5,7 +5,7 @@ use std::time::Duration;
 use oncegate_core::{
     section,
     settings::{
-        Field, Measure, Shape, Value, certificates,
+        Field, Measure, Shape, Value,
         forms::{COUNT, HOUR, TIMEOUT},
     },
     tls::NameCheck,
@@ -55,7 +55,7 @@ section! {
 pub const RECORDS: &[Field] = Records::FIELDS;
 
 const POSTGRES: &[Field] = &[
-    URL.extra(),
+    URL,
     Field::mandatory(
         "hosts",
         HOSTS,
@@ -71,7 +71,7 @@ const POSTGRES: &[Field] = &[
         COUNT,
         "The number of connections to a server. One carries many requests at a time. The gateway opens another one for writes.",
     ),
-    Field { shape: Shape::Section(certificates::RECORDS), ..TLS },
+    TLS,
 ];
 
 pub(super) fn read(

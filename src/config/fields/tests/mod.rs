@@ -146,17 +146,3 @@ fn each_word_that_can_be_chosen_is_read_as_itself_or_refused_with_a_reason() {
     });
     assert!(read.len() > 30 && read.contains(&"zookeeper"), "{read:?}");
 }
-
-/// Without the mark, operators would not see a setting, and programs with a `Config` would ignore it.
-#[test]
-fn each_new_setting_is_marked_as_extra() {
-    let mut unmarked = 0;
-    each_field(FILE, &mut |field| {
-        if field.is_extra {
-            each_below(&field.shape, &mut |_| unmarked -= 1);
-        } else {
-            unmarked += 1;
-        }
-    });
-    assert_eq!(unmarked, 149, "call `.extra()` on the new field");
-}

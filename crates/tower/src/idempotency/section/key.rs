@@ -22,8 +22,7 @@ pub(super) const KEY: &[Field] = &[
         "client_key",
         Shape::OneOf(&["compare", "ignore"]),
         "What to do if a request also has the header. `compare`, the default, returns 400 if the keys differ. `ignore` lets `from` win, so that an order is paid once whatever key its client sends.",
-    )
-    .extra(),
+    ),
     Field::default(
         "max_length",
         "255",

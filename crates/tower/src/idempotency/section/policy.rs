@@ -46,8 +46,7 @@ const RETRY: &[Field] = &[
         "within",
         WITHIN,
         "You guarantee that the API honours the forwarded key for this long. Retries are sent only that long after a key's first attempt. After that, an operator must decide the key.",
-    )
-    .extra(),
+    ),
 ];
 
 pub(super) const RETENTION: &[Field] = &[

@@ -41,8 +41,7 @@ pub(super) const PROBE: &[Field] = &[
         "more",
         PLACE,
         "A JSON pointer to the flag or cursor by which the API announces another page of `list`. The probe draws no conclusion from a list that has another page. The gateway also knows common signs, like `has_more`.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "key",
         PLACE,
@@ -74,14 +73,12 @@ pub(super) const PROBE: &[Field] = &[
         "50",
         Shape::Number(Measure::Count, 1..=1000),
         "The most requests per second that each gateway's probes send to the API. If several probes use the upstream, the lowest value counts.",
-    )
-    .extra(),
+    ),
     Field::optional(
         "release_after",
         Shape::Number(Measure::Duration, SECOND..=30 * DAY),
         "Releases a key that the API still doesn't know after this time. You guarantee that no request starts or commits that late, and that the search shows every operation. At least twice the `request_timeout`.",
-    )
-    .extra(),
+    ),
 ];
 
 const PLACE: Shape = Shape::Text(PLACE_TEXT);

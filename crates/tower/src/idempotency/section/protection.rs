@@ -81,14 +81,13 @@ section! {
             "verifier",
             Shape::Text(NAME),
             "The name of one of the `verifiers`. It checks each protected request, so a replay needs valid credentials, too.",
-        ).extra() => first.verifier.clone(),
+        ) => first.verifier.clone(),
         /// Set while the scope or `key_secret` changes.
         pub previous: Option<PreviousRules> = Field::optional(
             "previous_scope",
             Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
             "The `scope` that this file replaces, which can be `none`. Retries still find the keys that were stored with it.",
-        )
-        .extra() => Some(None),
+        ) => Some(None),
         /// Keys of different namespaces are different keys.
         pub namespace: Arc<str> = Field::optional(
             "namespace",
@@ -107,12 +106,12 @@ section! {
             "previous_key",
             Shape::OneOf(&["header"]),
             "Moves a running route from the header to `key.from` with `client_key: ignore`. Retries still find the keys that were stored by their header.",
-        ).extra() => Some(order::read(facts)),
+        ) => Some(order::read(facts)),
         pub keyless: Option<Keyless> = Field::optional(
             "keyless",
             Shape::AnyOf(&[Shape::OneOf(&["none"]), Shape::Section(KEYLESS)]),
             "Protects requests without a key by their caller and fingerprint. It also stops an equal second purchase that was meant. `none` ends this at once, so that you can then remove it.",
-        ).extra() => Some(None),
+        ) => Some(None),
         /// Whether the route gives up the requests that `keyless` has stored.
         pub ends_keyless: bool => Some(rules.get("keyless").is_some_and(|it| it.text() == Some("none"))),
         pub recipe: Arc<Recipe> = Field::default(
@@ -168,18 +167,18 @@ section! {
             "response_rules",
             Shape::List(&Shape::Section(RESPONSE_RULE)),
             "Up to 64 rules that also look at the headers and the body of a response. They come before `responses`. The first rule whose conditions all hold decides.",
-        ).extra() => read_rules(rules),
+        ) => read_rules(rules),
         pub circuit_breaker: Option<CircuitBreaker> = Field::optional(
             "circuit_breaker",
             Shape::Flag,
             "If true, new keys get 503 while the API fails, so that they stay free for their retries. The breaker opens for an operation after ten failed calls since its last success, and its next success closes it. The failed calls also count for outlier detection.",
-        ).extra() => Some(route.matching.filter(|_| rules.flag("circuit_breaker") == Some(true)).map(|it| CircuitBreaker::new(route.name, Arc::clone(&it.paths)))),
+        ) => Some(route.matching.filter(|_| rules.flag("circuit_breaker") == Some(true)).map(|it| CircuitBreaker::new(route.name, Arc::clone(&it.paths)))),
         /// Set if the API records each request under its receipt, so that retries can be sent.
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",
             RECEIPTS,
             "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section in place of `true` gives the same guarantee, and also limits those retries.",
-        ).extra() => Some(guarantee(rules, route.name, "receipts")),
+        ) => Some(guarantee(rules, route.name, "receipts")),
         /// Set with limits in `receipts`, or with `retry.within`.
         pub resend_limits: Option<ResendLimits> => Some(resend::read(facts)),
         /// Stored with each intent.
@@ -187,13 +186,13 @@ section! {
             "references",
             Shape::Map(&REFERENCE_NAME, &REFERENCE_SOURCE),
             "Up to 8 named values that show operators which payment a key is. Each comes from a JSON pointer, `path:NAME`, `query:NAME`, `form:NAME`, `claim:NAME`, `header:NAME` or `scope`, and has up to 128 bytes. With `key_secret`, they are encrypted. Write `caller: scope` to store who sent the request: claims and names of certificates as text, and headers and cookies as a digest, which needs `key_secret`.",
-        ).extra() => first.references.clone(),
+        ) => first.references.clone(),
         /// Set if the handler fails without the whole body, which then waits for `100 Continue`.
         pub expect_continue: Option<Guarantee> = Field::optional(
             "expect_continue",
             Shape::Flag,
             "If true, you guarantee that the handler fails if the body is missing or cut off. A handler whose fields are all optional may not fail. The gateway then sends the body only after `100 Continue`. If the API turns the request away before that, the gateway tries another server, or releases the key.",
-        ).extra() => Some(guarantee(rules, route.name, "expect_continue")),
+        ) => Some(guarantee(rules, route.name, "expect_continue")),
         /// How to ask the upstream about unknown outcomes. Needs `store_key` and `forward_key`.
         pub probe: Option<Arc<probe::Rule>> = Field::optional(
             "probe",
@@ -229,16 +228,16 @@ section! {
             "reused_status",
             Shape::Number(Measure::Count, 400..=422),
             "The status of `key-reused`: 400, 409 or 422. By default it is 422, or 400 with `errors: stripe`.",
-        ).extra() => Some(rules.get("reused_status").and_then(|it| read_reused_status(&it))),
+        ) => Some(rules.get("reused_status").and_then(|it| read_reused_status(&it))),
         /// Response headers to leave out of stored answers, besides those that are never stored.
         pub drop_headers: Vec<HeaderName> = Field::optional("drop_headers", HEADERS, "More headers that replays leave out.") => rules.list("drop_headers", read_dropped),
         /// Request headers that a replay repeats.
-        pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.").extra() => read_echoed(facts),
+        pub echo_headers: Vec<HeaderName> = Field::optional("echo_headers", HEADERS, "Headers that a replay copies from the retry.") => read_echoed(facts),
         pub replay_cookies: bool = Field::optional(
             "replay_cookies",
             Shape::Flag,
             "If true, replays have the response's `Set-Cookie` for one minute, because a browser reads only the response to its last click. Needs `answer_secrets`, and a required cookie in `scope` that is a secret of one browser.",
-        ).extra() => Some(rules.flag("replay_cookies") == Some(true)),
+        ) => Some(rules.flag("replay_cookies") == Some(true)),
         /// The format of the layer's own errors.
         pub errors: ErrorFormat => Some(route.errors),
         pub opens_gate: OpensGate => Some(OpensGate::Service),
