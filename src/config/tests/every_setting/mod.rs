@@ -34,9 +34,10 @@ fn changed(file: &Value, change: &str) -> Value {
             Ok(index) => &mut value[index],
             Err(_) => &mut value[key],
         });
-    match serde_json::from_str(value).unwrap() {
-        Value::Null => drop(section.as_object_mut().unwrap().remove(name).unwrap()),
-        value => section[name] = value,
+    if value == "null" {
+        section.as_object_mut().unwrap().remove(name).unwrap();
+    } else {
+        section[name] = serde_json::from_str(value).unwrap();
     }
     file
 }
