@@ -152,8 +152,7 @@ fuzz_target!(|input: &[u8]| {
     if has_long_exponent(one) || has_long_exponent(&other) {
         return;
     }
-    let is_same =
-        |other: &[u8]| is_same(BodyMode::Json { ignore: Vec::new() }, "text/plain", one, other);
+    let is_same = |other: &[u8]| is_same(BodyMode::Json, "text/plain", one, other);
     let value = Value::read(one);
 
     let has_same_value = value.is_some() && value == Value::read(&other);

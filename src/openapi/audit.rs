@@ -228,7 +228,7 @@ fn stricter(key: &Key, rules: &Protection) -> impl Iterator<Item = String> {
 
 /// Warns if the route takes the retry of a multipart request for another request.
 fn new_boundary(operation: &Operation, rules: &Protection) -> Option<String> {
-    let compares_bytes = matches!(rules.recipe.mode(), BodyMode::Raw | BodyMode::Json { .. });
+    let compares_bytes = matches!(rules.recipe.mode, BodyMode::Raw | BodyMode::Json);
     (operation.declared.compares_parts() && compares_bytes).then(|| {
         format!(
             "a multipart retry has a new boundary, so it gets 422; write \

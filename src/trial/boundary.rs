@@ -50,11 +50,11 @@ pub(super) fn remedy(recipe: &Recipe, request: &Request<Bytes>) -> String {
                 Look for text before the first part or after the last."
             .to_owned();
     }
-    let ignores_fields = recipe.ignored().any(|it| !it.starts_with(Recipe::QUERY));
-    let mode = match recipe.mode() {
+    let ignores_fields = recipe.ignored.iter().any(|it| !it.starts_with(Recipe::QUERY));
+    let mode = match recipe.mode {
         BodyMode::Multipart | BodyMode::None => "",
         BodyMode::Raw if !ignores_fields => "Write `fingerprint.body: multipart`. ",
-        BodyMode::Raw | BodyMode::Form | BodyMode::Json { .. } => {
+        BodyMode::Raw | BodyMode::Form | BodyMode::Json => {
             "Let the client send the format that the route expects. `fingerprint.body: multipart` \
              fits only if all requests are multipart, because it compares other bodies byte for byte, \
              and can't ignore a field. "

@@ -39,7 +39,7 @@ fn content(sent: &Routed<'_>) -> Option<String> {
     parts.extend(headers.map(|name| format!("the header {name}")));
     parts.extend(has_others.then(|| "the names and short words of most other headers".to_owned()));
     let names: Vec<_> = compared(sent).unwrap_or_default().into_keys().map(Part::Field).collect();
-    let body = match recipe.mode() {
+    let body = match recipe.mode {
         BodyMode::None => "It doesn't compare the body.".to_owned(),
         _ if sent.request.body().is_empty() => "The body is empty.".to_owned(),
         _ if !body::is_read(recipe, &sent.request) => {
@@ -47,7 +47,7 @@ fn content(sent: &Routed<'_>) -> Option<String> {
                 .to_owned()
         }
         BodyMode::Raw => "It compares the body byte for byte.".to_owned(),
-        BodyMode::Json { .. } => "In the body, it compares the values of the JSON.".to_owned(),
+        BodyMode::Json => "In the body, it compares the values of the JSON.".to_owned(),
         BodyMode::Form | BodyMode::Multipart if names.is_empty() => {
             "The body has no named field to compare.".to_owned()
         }
@@ -55,7 +55,7 @@ fn content(sent: &Routed<'_>) -> Option<String> {
             format!("In the body, it compares {}.", listed_up_to(&names, MAX_FIELDS, 0))
         }
     };
-    let ignored: Vec<_> = recipe.ignored().map(|name| format!("`{name}`")).collect();
+    let ignored: Vec<_> = recipe.ignored.iter().map(|name| format!("`{name}`")).collect();
     let ignored = if ignored.is_empty() {
         String::new()
     } else {
@@ -84,7 +84,7 @@ fn pages(sent: &Routed<'_>) -> Option<String> {
     let fields = compared(sent);
     let (what, field) =
         if fields.is_some() { ("form", "a hidden field") } else { ("request", "a field") };
-    let is_compared = *sent.recipe()?.mode() != BodyMode::None && !sent.request.body().is_empty();
+    let is_compared = sent.recipe()?.mode != BodyMode::None && !sent.request.body().is_empty();
     let found = if is_compared && fields.is_none() && json(sent).is_none() {
         "A trial can't read this body, so check whether something in it tells two loaded pages apart. \
          If not, then"
@@ -110,7 +110,7 @@ pub(super) fn page_tokens(sent: &Routed<'_>) -> Vec<Part> {
     let Some(recipe) = sent.recipe() else { return Vec::new() };
     let mut fields =
         body::fields(Recipe::QUERY, sent.request.uri().query().unwrap_or("").as_bytes());
-    fields.retain(|name, _| recipe.ignored().all(|ignored| ignored != name));
+    fields.retain(|name, _| recipe.ignored.iter().all(|ignored| ignored != name));
     fields.extend(compared(sent).unwrap_or_default());
     fields.retain(|name, values| values.iter().any(|value| is_token(name, value)));
     let mut tokens: Vec<_> = fields.into_keys().map(Part::Field).collect();
@@ -126,13 +126,13 @@ pub(super) fn page_tokens(sent: &Routed<'_>) -> Vec<Part> {
 
 /// The body, if it is JSON and the fingerprint covers it.
 fn json(sent: &Routed<'_>) -> Option<Json> {
-    let is_compared = *sent.recipe()?.mode() != BodyMode::None;
+    let is_compared = sent.recipe()?.mode != BodyMode::None;
     Json::parse(without_bom(sent.request.body())).filter(|_| is_compared)
 }
 
 /// Collects the tokens below `pointer`. The parser has limited the depth.
 fn find_tokens(json: &Json, pointer: &mut String, recipe: &Recipe, tokens: &mut Vec<Part>) {
-    if tokens.len() >= MAX_FIELDS || recipe.ignored().any(|ignored| ignored == pointer) {
+    if tokens.len() >= MAX_FIELDS || recipe.ignored.iter().any(|ignored| ignored == pointer) {
         return;
     }
     let children: Vec<_> = match json {
@@ -183,14 +183,14 @@ fn compared(sent: &Routed<'_>) -> Option<Fields> {
     let recipe = sent.recipe()?;
     let mut fields = body::multipart(&sent.request).or_else(|| body::form(&sent.request))?;
     fields.retain(|name, _| {
-        *recipe.mode() != BodyMode::None && recipe.ignored().all(|ignored| ignored != name)
+        recipe.mode != BodyMode::None && recipe.ignored.iter().all(|ignored| ignored != name)
     });
     Some(fields)
 }
 
 fn not_ignored(sent: &Routed<'_>) -> Option<String> {
     body::boundary(&sent.request)?;
-    let ignored = sent.rules?.recipe.ignored().filter(|it| !it.starts_with(Recipe::QUERY));
+    let ignored = sent.rules?.recipe.ignored.iter().filter(|it| !it.starts_with(Recipe::QUERY));
     let ignored: Vec<_> = ignored.map(|name| format!("`{name}`")).collect();
     (!ignored.is_empty()).then(|| {
         format!(

@@ -83,7 +83,7 @@ pub(super) fn of_content(recipe: &Arc<Recipe>, sent: [&Routed<'_>; 2]) -> Parts 
     let others = own.keys().chain(theirs.keys()).filter(|it| own.get(*it) != theirs.get(*it));
     let others = others.collect::<BTreeSet<_>>().into_iter().filter_map(|it| it.parse().ok());
     parts.extend(others.filter(|it: &HeaderName| !recipe.headers.contains(it)).map(Part::Header));
-    if *recipe.mode() == BodyMode::None || one.body() == other.body() {
+    if recipe.mode == BodyMode::None || one.body() == other.body() {
         return Parts { named: parts, unnamed: 0 };
     }
     let Parts { named, unnamed } = of_bodies(recipe, requests);
@@ -93,7 +93,7 @@ pub(super) fn of_content(recipe: &Arc<Recipe>, sent: [&Routed<'_>; 2]) -> Parts 
 
 fn of_bodies(recipe: &Arc<Recipe>, requests: [&Request<Bytes>; 2]) -> Parts {
     let is_parsed =
-        *recipe.mode() != BodyMode::Raw && requests.iter().all(|it| body::is_read(recipe, it));
+        recipe.mode != BodyMode::Raw && requests.iter().all(|it| body::is_read(recipe, it));
     let spelling = (!is_parsed).then_some(Part::Spelling);
     let named = if let [Some(one), Some(other)] = requests.map(json) {
         let mut found = Parts::default();
@@ -119,7 +119,8 @@ fn counted(recipe: &Recipe, names: Vec<String>, spelling: Option<Part>) -> Vec<P
     if names.is_empty() {
         return spelling.into_iter().collect();
     }
-    let names = names.into_iter().filter(|name| recipe.ignored().all(|ignored| ignored != name));
+    let names =
+        names.into_iter().filter(|name| recipe.ignored.iter().all(|ignored| ignored != name));
     names.map(Part::Field).collect()
 }
 
@@ -133,7 +134,7 @@ fn json(request: &Request<Bytes>) -> Option<Json> {
 
 /// Collects the values below `pointer` that differ. The parser has limited the depth.
 fn walk(values: [Option<&Json>; 2], pointer: &mut String, recipe: &Recipe, found: &mut Parts) {
-    if recipe.ignored().any(|ignored| ignored == pointer) {
+    if recipe.ignored.iter().any(|ignored| ignored == pointer) {
         return;
     }
     let length = pointer.len();

@@ -246,9 +246,9 @@ const fn state(state: KeyState) -> &'static str {
 
 fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
     let Entry { key: id, fingerprint, request, .. } = entry;
-    let body = match fingerprint.recipe.mode() {
+    let body = match fingerprint.recipe.mode {
         BodyMode::Raw => "raw",
-        BodyMode::Json { .. } => "json",
+        BodyMode::Json => "json",
         BodyMode::Form => "form",
         BodyMode::Multipart => "multipart",
         BodyMode::None => "none",

@@ -85,7 +85,7 @@ fn idempotency_has_the_defaults_of_the_documentation() {
     assert_eq!(rules.scope, CallerRule::of_headers([scope]));
     assert_eq!(&*rules.namespace, "charges");
     assert_eq!((rules.key.max_length, rules.key.format), (255, KeyFormat::Any));
-    assert_eq!(rules.recipe.body, BodyMode::Raw);
+    assert_eq!(rules.recipe.mode, BodyMode::Raw);
     assert_eq!(rules.recipe.headers, [http::header::AUTHORIZATION]);
     assert_eq!(rules.wait, Some(10 * SECOND));
     assert_eq!(rules.policy.takeover, Takeover::Never);
@@ -112,14 +112,14 @@ fn each_word_of_each_choice_means_what_it_says() {
     assert_eq!(wait("reject"), None);
     assert_eq!(wait("{ wait: 250ms }"), Some(SECOND / 4));
 
-    let body = |words| with_rules(&format!("fingerprint: {{ {words} }}")).recipe.body.clone();
+    let body = |words| with_rules(&format!("fingerprint: {{ {words} }}")).recipe.mode;
     assert_eq!(body("body: raw"), BodyMode::Raw);
     assert_eq!(body("body: form"), BodyMode::Form);
     assert_eq!(body("body: multipart"), BodyMode::Multipart);
     assert_eq!(body("body: none"), BodyMode::None);
-    assert_eq!(body("body: json"), BodyMode::Json { ignore: vec![] });
-    let ignore = vec!["/a".to_owned(), "/b~0c".to_owned()];
-    assert_eq!(body("body: json, ignore: [/a, /b~0c]"), BodyMode::Json { ignore });
+    assert_eq!(body("body: json"), BodyMode::Json);
+    let ignoring = with_rules("fingerprint: { body: json, ignore: ['query:t', /a, /b~0c] }");
+    assert_eq!(ignoring.recipe.ignored, ["/a", "/b~0c", "query:t"]);
 
     let week = with_rules("retention: { unknown: 7d }").policy.retention;
     assert_eq!(week, Retention { completed: DAY, unknown: Some(7 * DAY) });

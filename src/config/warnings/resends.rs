@@ -36,16 +36,16 @@ fn remedy(route: &Route, upstream: &Upstream) -> Option<String> {
     if !has_retry {
         return None;
     }
-    let mode = rules.recipe.mode();
+    let mode = rules.recipe.mode;
     let body = match mode {
         BodyMode::Raw => None,
-        BodyMode::Json { .. } => Some("`body: json`"),
+        BodyMode::Json => Some("`body: json`"),
         BodyMode::Form => Some("`body: form`"),
         BodyMode::Multipart => return Some(FOR_MULTIPART.to_owned()),
         BodyMode::None => Some("`body: none`"),
     };
     let body = body.filter(|_| !has_mode_of_recipe(rules, upstream));
-    let ignore = rules.recipe.ignored().next().map(|_| "`ignore`");
+    let ignore = rules.recipe.ignored.first().map(|_| "`ignore`");
     let settings: Vec<_> = body.into_iter().chain(ignore).collect();
     (!settings.is_empty()).then(|| {
         format!(
@@ -58,8 +58,8 @@ fn remedy(route: &Route, upstream: &Upstream) -> Option<String> {
 /// Whether the route compares bodies like the recipe for Square or Stripe. Its host shows nothing, because a
 /// recipe can also lead to a proxy or a mock.
 fn has_mode_of_recipe(rules: &Protection, upstream: &Upstream) -> bool {
-    match rules.recipe.mode() {
-        BodyMode::Json { .. } => {
+    match rules.recipe.mode {
+        BodyMode::Json => {
             // Many APIs have their key there. Only a provider gets its own name as the host.
             let has_key_of_square =
                 rules.key_from.as_ref().is_some_and(|it| it.names() == [SQUARE_KEY]);

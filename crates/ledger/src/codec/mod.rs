@@ -10,6 +10,7 @@ mod note;
 mod origin;
 mod raw;
 mod readable;
+mod recipe;
 mod request;
 mod sealed;
 #[cfg(test)]
@@ -28,6 +29,7 @@ pub use self::{
     head::{Note, as_stored},
     note::{decode_note, encode_note},
     origin::stored_gateway,
+    recipe::StoredRecipe,
     sealed::AnswerSecrets,
 };
 

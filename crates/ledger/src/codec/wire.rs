@@ -6,18 +6,18 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderName, StatusCode};
+use http::StatusCode;
 use oncegate_core::domain::{
-    self, AttemptId, BodyMode, BodyPlace, FencingToken, NoteKind, Recipe, Retention,
-    StoredResponse, Timestamp,
+    self, AttemptId, BodyPlace, FencingToken, NoteKind, Retention, StoredResponse, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
     DecodeError, EXTENDED, SEALED, Stored, WITH_REQUEST,
-    head::{self, Lines, header_name, phrase},
+    head::{self, Lines, phrase},
     origin::StoredOrigin,
     raw::Raw,
+    recipe::StoredRecipe,
     request::ClientRequest,
     sealed::envelope,
 };
@@ -89,23 +89,9 @@ pub(super) struct Record<'a> {
 
 #[derive(Serialize, Deserialize)]
 struct Fingerprint<'a> {
-    version: u8,
     #[serde(borrow)]
-    body: Body<'a>,
-    #[serde(borrow)]
-    headers: Vec<&'a str>,
-    authority: bool,
+    recipe: StoredRecipe<'a>,
     digest: [u8; 32],
-}
-
-#[derive(Serialize, Deserialize)]
-enum Body<'a> {
-    Raw,
-    #[serde(borrow)]
-    Json(Vec<&'a str>),
-    Form,
-    Multipart,
-    None,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -281,42 +267,12 @@ impl Record<'_> {
 
 impl<'a> Fingerprint<'a> {
     fn of(fingerprint: &'a domain::Fingerprint) -> Self {
-        let recipe = &fingerprint.recipe;
-        Self {
-            version: recipe.version,
-            body: match &recipe.body {
-                BodyMode::Raw => Body::Raw,
-                BodyMode::Json { ignore } => {
-                    Body::Json(ignore.iter().map(String::as_str).collect())
-                }
-                BodyMode::Form => Body::Form,
-                BodyMode::Multipart => Body::Multipart,
-                BodyMode::None => Body::None,
-            },
-            headers: recipe.headers.iter().map(HeaderName::as_str).collect(),
-            authority: recipe.authority,
-            digest: fingerprint.digest,
-        }
+        Self { recipe: StoredRecipe::of(&fingerprint.recipe), digest: fingerprint.digest }
     }
 
-    /// Refuses recipes of other versions. No request could be compared with them, so every retry would
-    /// seem to be a different request.
     fn into_domain(self) -> Result<domain::Fingerprint, DecodeError> {
-        if !Recipe::is_known(self.version) {
-            return Err(DecodeError::Recipe(self.version));
-        }
-        let body = match self.body {
-            Body::Raw => BodyMode::Raw,
-            Body::Json(ignore) => {
-                BodyMode::Json { ignore: ignore.into_iter().map(str::to_owned).collect() }
-            }
-            Body::Form => BodyMode::Form,
-            Body::Multipart => BodyMode::Multipart,
-            Body::None => BodyMode::None,
-        };
-        let headers = self.headers.into_iter().map(header_name).collect::<Result<_, _>>()?;
-        let recipe = Recipe { version: self.version, body, headers, authority: self.authority };
-        Ok(domain::Fingerprint { recipe: Arc::new(recipe), digest: self.digest, outline: None })
+        let recipe = Arc::new(self.recipe.into_domain()?);
+        Ok(domain::Fingerprint { recipe, digest: self.digest, outline: None })
     }
 }
 

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use oncegate_core::domain::Recipe;
+use oncegate_ledger::codec::StoredRecipe;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{
@@ -20,8 +22,12 @@ const PREFIX: &str = "keyless:";
 
 /// Names the recipe of the fingerprint, on which these keys depend.
 pub(super) fn rule(rules: &Protection) -> Option<String> {
-    let recipe = serde_json::to_vec(&*rules.keyless.as_ref()?.recipe);
-    Some(short_digest(&recipe.expect("a recipe has only texts and numbers")))
+    Some(digest(&rules.keyless.as_ref()?.recipe))
+}
+
+fn digest(recipe: &Recipe) -> String {
+    let json = serde_json::to_vec(&StoredRecipe::of(recipe));
+    short_digest(&json.expect("a recipe has only texts and numbers"))
 }
 
 /// How long requests with or without a key are stored at most.
@@ -97,5 +103,33 @@ impl<'de> Deserialize<'de> for Keys {
         let (keyless, key_from) =
             (Some(rule.to_owned()), (!from.is_empty()).then(|| from.to_owned()));
         Ok(Self { key_from, keyless, ..keys })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use oncegate_core::domain::BodyMode;
+
+    use super::*;
+
+    /// Release 0.11.0 has written these digests into a ledger.
+    #[test]
+    fn the_rule_of_a_recipe_never_changes() {
+        let recipe = |mode, ignored: &[&str]| {
+            let ignored = ignored.iter().map(|&part| part.to_owned()).collect();
+            Recipe::new(mode, Vec::new(), true).ignoring(ignored)
+        };
+        let form = recipe(BodyMode::Form, &["form:b", "query:t", "form:a"]);
+        for (recipe, pinned) in [
+            (recipe(BodyMode::Raw, &[]), "6dd3d03ad0f23ef7"),
+            (recipe(BodyMode::Json, &["/a"]), "3f5085d25d148f56"),
+            (Recipe::new(BodyMode::Form, vec!["x-a".parse().unwrap()], false), "8475907a0fbfcd88"),
+            (recipe(BodyMode::Raw, &["query:t"]), "9568a850a564f35e"),
+            (recipe(BodyMode::Json, &["/a", "query:t"]), "159761d33f1c70a6"),
+            (form.with_other_headers(), "444e64d6f51b7aa5"),
+            (recipe(BodyMode::Multipart, &[]).with_other_headers(), "e95958f96da9da2f"),
+        ] {
+            assert_eq!(digest(&recipe), pinned, "{recipe:?}");
+        }
     }
 }

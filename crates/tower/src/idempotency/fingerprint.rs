@@ -93,12 +93,12 @@ pub(super) const MAX_JSON_AT_ONCE: usize = 16 * 1024;
 
 /// How many bytes of a body take less time than moving it to another thread is worth: some 0.2 ms.
 fn max_at_once(recipe: &Recipe) -> usize {
-    match recipe.mode() {
+    match recipe.mode {
         BodyMode::None => usize::MAX,
-        BodyMode::Raw if recipe.ignored().any(|it| it.starts_with(Recipe::FORM)) => {
+        BodyMode::Raw if recipe.ignored.iter().any(|it| it.starts_with(Recipe::FORM)) => {
             MAX_JSON_AT_ONCE
         }
         BodyMode::Raw => 256 * 1024,
-        BodyMode::Json { .. } | BodyMode::Form | BodyMode::Multipart => MAX_JSON_AT_ONCE,
+        BodyMode::Json | BodyMode::Form | BodyMode::Multipart => MAX_JSON_AT_ONCE,
     }
 }

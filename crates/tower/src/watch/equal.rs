@@ -71,7 +71,7 @@ impl EqualRuns {
     /// Takes no lock and allocates nothing, because replays pay for it, too.
     pub(super) fn digest(&self, asked: Asked<'_>) -> Option<AskedDigest> {
         let Asked { namespace, scope, key, subject, fingerprint } = asked;
-        let is_compared = subject.body.is_empty() || *fingerprint.recipe.mode() != BodyMode::None;
+        let is_compared = subject.body.is_empty() || fingerprint.recipe.mode != BodyMode::None;
         is_compared.then(|| AskedDigest {
             request: self.hasher.hash_one((namespace, scope, fingerprint.digest)),
             key: key.map_or(0, |key| (self.hasher.hash_one(key) >> 32) as u32 | 1),

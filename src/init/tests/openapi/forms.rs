@@ -119,11 +119,11 @@ paths:
     let config = load(&written(&api)).config;
     for (paths, mode) in [
         ("/fields /file /body /query /a/upload /twice", BodyMode::Multipart),
-        ("/empty /form /member /a/1", BodyMode::Json { ignore: Vec::new() }),
+        ("/empty /form /member /a/1", BodyMode::Json),
     ] {
         for path in paths.split(' ') {
             let route = &config.routes[config.finder().find(&Method::POST, "", path).unwrap()];
-            assert_eq!(*route.idempotency.as_ref().unwrap().recipe.mode(), mode, "{path}");
+            assert_eq!(route.idempotency.as_ref().unwrap().recipe.mode, mode, "{path}");
         }
     }
     assert_eq!(route(&api, "POST /fields"), "post-multipart-header.idempotency-key");

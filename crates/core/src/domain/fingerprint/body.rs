@@ -34,15 +34,15 @@ pub(super) fn count(
     let (is_strict, is_stricter) = (recipe.version >= 2, recipe.version >= Recipe::STRICTER);
     let kept = form::without(body, &recipe.ignored_in(Recipe::FORM));
     let body = kept.as_deref().filter(|_| readable && form::is_declared(headers)).unwrap_or(body);
-    match recipe.mode() {
+    match recipe.mode {
         BodyMode::None => {
             digest.tag(Counted::Nothing.tag());
             return true;
         }
-        BodyMode::Json { ignore } if readable => {
+        BodyMode::Json if readable => {
             let skips_bom = recipe.version >= Recipe::SKIPS_BOM;
             let body = if skips_bom { json::without_bom(body) } else { body };
-            if let Some(text) = json::canonical(body, ignore) {
+            if let Some(text) = json::canonical(body, &recipe.ignored) {
                 digest.tag(Counted::Json.tag());
                 digest.bytes(&text);
                 return true;
@@ -68,13 +68,13 @@ pub(super) fn count(
                 return true;
             }
         }
-        BodyMode::Raw | BodyMode::Json { .. } | BodyMode::Form | BodyMode::Multipart => {}
+        BodyMode::Raw | BodyMode::Json | BodyMode::Form | BodyMode::Multipart => {}
     }
     digest.tag(Counted::Raw.tag());
     digest.bytes(body);
     // Raw bodies are meant to be compared this way, but without their ignored fields.
     let has_ignored = !readable && kept.is_some() && form::is_declared(headers);
-    body.is_empty() || *recipe.mode() == BodyMode::Raw && !has_ignored
+    body.is_empty() || recipe.mode == BodyMode::Raw && !has_ignored
 }
 
 // === impl Counted ===

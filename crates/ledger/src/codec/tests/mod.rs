@@ -36,13 +36,12 @@ impl Stored {
     }
 }
 
-fn body_mode() -> impl Strategy<Value = BodyMode> {
+/// With the parts that it ignores.
+fn body_mode() -> impl Strategy<Value = (BodyMode, Vec<String>)> {
+    let modes = vec![BodyMode::Raw, BodyMode::Form, BodyMode::Multipart, BodyMode::None];
     prop_oneof![
-        Just(BodyMode::Raw),
-        vec("/[a-z~/]{0,9}", 0..3).prop_map(|ignore| BodyMode::Json { ignore }),
-        Just(BodyMode::Form),
-        Just(BodyMode::Multipart),
-        Just(BodyMode::None),
+        (Just(BodyMode::Json), vec("(/|query:)[a-z~/]{0,9}", 0..3)),
+        (proptest::sample::select(modes), vec("(query|form):[a-z]{1,9}", 0..3)),
     ]
 }
 
@@ -69,8 +68,8 @@ fn headers() -> impl Strategy<Value = HeaderMap> {
 fn fingerprint() -> impl Strategy<Value = Fingerprint> {
     let digests = (any::<[u8; 32]>(), option::of(any::<[u8; Outline::LENGTH]>()));
     (body_mode(), vec(header_name(), 0..3), any::<bool>(), digests).prop_map(
-        |(body, headers, authority, (digest, outline))| {
-            let recipe = Recipe::new(body, headers, authority);
+        |((mode, ignored), headers, authority, (digest, outline))| {
+            let recipe = Recipe::new(mode, headers, authority).ignoring(ignored);
             let outline = outline.map(Outline::from_bytes);
             Fingerprint { recipe: Arc::new(recipe), digest, outline }
         },

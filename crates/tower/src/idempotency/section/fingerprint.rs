@@ -69,7 +69,7 @@ pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe>
         None => (Vec::new(), Vec::new()),
     };
     let body = match mode {
-        "json" => BodyMode::Json { ignore: pointers },
+        "json" => BodyMode::Json,
         "form" => BodyMode::Form,
         "multipart" => BodyMode::Multipart,
         "none" => BodyMode::None,
@@ -77,7 +77,7 @@ pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe>
         _ => return None,
     };
     let compares_host = fingerprint.word("host", &[("compare", true), ("ignore", false)]);
-    Some(Recipe::new(body, headers?, compares_host?).ignoring(fields))
+    Some(Recipe::new(body, headers?, compares_host?).ignoring(pointers).ignoring(fields))
 }
 
 /// Whether the route compares `Authorization` without saying so.

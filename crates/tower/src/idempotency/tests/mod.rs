@@ -260,7 +260,7 @@ async fn an_invalid_request_reaches_neither_ledger_nor_service() {
 #[tokio::test(start_paused = true)]
 async fn large_bodies_are_compared_like_small_ones() {
     let mut world = World::new();
-    let json = BodyMode::Json { ignore: Vec::new() };
+    let json = BodyMode::Json;
     world.settings.recipe = Arc::new(Recipe::new(json, Vec::new(), true));
     let numbers = vec!["1.50"; 10_000].join(",");
     let send = async |body: String| {

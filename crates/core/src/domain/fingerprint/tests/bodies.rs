@@ -7,7 +7,7 @@ use super::*;
 const FORM: &str = "application/x-www-form-urlencoded";
 
 fn json() -> Arc<Recipe> {
-    recipe(BodyMode::Json { ignore: Vec::new() })
+    recipe(BodyMode::Json)
 }
 
 fn same_form(first: &str, second: &str) -> bool {
@@ -43,8 +43,8 @@ fn json_is_compared_by_its_meaning() {
 #[test]
 fn a_body_that_its_mode_cannot_read_is_compared_raw() {
     let cases = [
-        (BodyMode::Json { ignore: vec![] }, "{\"a\":1,\"a\":2}", "{ \"a\":1,\"a\":2}"),
-        (BodyMode::Json { ignore: vec![] }, "{", "{ "),
+        (BodyMode::Json, "{\"a\":1,\"a\":2}", "{ \"a\":1,\"a\":2}"),
+        (BodyMode::Json, "{", "{ "),
         (BodyMode::Form, "a=%zz&b=1", "b=1&a=%zz"),
         (BodyMode::Multipart, "--x\r\n\r\na\r\n--x--", "--x\r\n\r\na\r\n--x--\r\n"),
     ];
@@ -68,7 +68,7 @@ fn a_raw_body_never_equals_a_canonical_one() {
     let digest = |mode, body| subject(body).fingerprint(&recipe(mode)).digest;
     let all = [
         digest(BodyMode::Raw, "1"),
-        digest(BodyMode::Json { ignore: vec![] }, "1"),
+        digest(BodyMode::Json, "1"),
         digest(BodyMode::Form, "1"),
         digest(BodyMode::None, "1"),
     ];
@@ -264,9 +264,9 @@ proptest! {
         body in r#"(--B|\r\n|--|:|a|%4|&|=|\+|;|é|\{|"|\\){0,12}"#,
         content_type in r#"multipart/(a|;| |=|"|\\|boundary=B){0,8}"#,
     ) {
-        let modes = [BodyMode::Form, BodyMode::Multipart, BodyMode::Json { ignore: vec![] }];
+        let modes = [BodyMode::Form, BodyMode::Multipart, BodyMode::Json];
         for mode in modes {
-            subject(body.clone()).fingerprint(&recipe(mode.clone()));
+            subject(body.clone()).fingerprint(&recipe(mode));
             with(subject(body.clone()), "content-type", &content_type).fingerprint(&recipe(mode));
         }
     }

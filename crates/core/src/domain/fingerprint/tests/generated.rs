@@ -88,7 +88,8 @@ pub(super) fn requests() -> impl Iterator<Item = Subject> {
 
 pub(super) fn recipes() -> Vec<Arc<Recipe>> {
     let json = |ignore: &[&str]| {
-        recipe(BodyMode::Json { ignore: ignore.iter().map(|&it| it.to_owned()).collect() })
+        let pointers = ignore.iter().map(|&it| it.to_owned()).collect();
+        Arc::new(Recipe::new(BodyMode::Json, Vec::new(), true).ignoring(pointers))
     };
     let ignoring = |recipe: Arc<Recipe>, field: &str| {
         Arc::new(Arc::unwrap_or_clone(recipe).ignoring(vec![field.to_owned()]))

@@ -117,9 +117,9 @@ fn the_digest_of_version_5_is_the_same_in_every_release() {
 #[test]
 fn ignored_fields_and_a_byte_order_mark_keep_the_version() {
     let ignoring = (*comparing(BodyMode::Form)).clone().ignoring(vec!["form:at".to_owned()]);
-    assert_eq!((ignoring.version, ignoring.mode()), (5, &BodyMode::Form));
+    assert_eq!((ignoring.version, ignoring.mode), (5, BodyMode::Form));
     let form = |body| with(subject(body), "content-type", "application/x-www-form-urlencoded");
     assert!(same(&Arc::new(ignoring), &form("a=1&at=1"), &form("at=2&a=1")));
-    let json = comparing(BodyMode::Json { ignore: vec![] });
+    let json = comparing(BodyMode::Json);
     assert_eq!(json.for_bom("\u{feff}[1]".as_bytes()), Some(json));
 }

@@ -36,7 +36,7 @@ fn only_the_named_parameters_may_change() {
 fn fields_are_ignored_only_in_a_body_that_says_that_it_is_a_form() {
     let (one, two) = ("a=1&auth[sig]=1&b=2", "a=1&b=2&auth%5Bsig%5D=2");
     for mode in [BodyMode::Raw, BodyMode::Form] {
-        let recipe = ignoring(mode.clone());
+        let recipe = ignoring(mode);
         assert!(same(&recipe, &form(one), &form(two)));
         assert!(!same(&recipe, &form(one), &form("a=1&b=3")));
         assert!(!same(&recipe, &form("ts=1"), &form("ts=2")));
@@ -50,11 +50,9 @@ fn fields_are_ignored_only_in_a_body_that_says_that_it_is_a_form() {
 
 #[test]
 fn each_body_mode_keeps_its_meaning() {
-    for mode in [BodyMode::Raw, BodyMode::Form, BodyMode::Multipart, BodyMode::None] {
-        assert_eq!(ignoring(mode.clone()).mode(), &mode);
-    }
     assert!(!same(&ignoring(BodyMode::Raw), &subject("{}"), &subject("\u{feff}{}")));
-    let json = ignoring(BodyMode::Json { ignore: vec!["/at".to_owned()] });
+    let json =
+        Arc::new(Arc::unwrap_or_clone(ignoring(BodyMode::Json)).ignoring(vec!["/at".to_owned()]));
     assert!(same(&json, &subject(r#"{"at":1}"#), &subject("\u{feff}{ }")));
     assert!(!same(&json, &subject(r#"{"query:ts":1}"#), &subject("{}")));
 }
@@ -71,7 +69,7 @@ fn an_ignored_parameter_is_never_named_as_the_difference() {
 fn only_recipes_that_ignore_fields_are_closed_to_earlier_releases() {
     let plain = Recipe::new(BodyMode::Form, Vec::new(), true);
     assert_eq!(plain.clone().ignoring(Vec::new()), plain);
-    let ignore = ["body:form", "query:ts", "form:auth[sig]"].map(str::to_owned).into();
-    let stored = Recipe { version: 4, body: BodyMode::Json { ignore }, ..plain };
-    assert_eq!(*ignoring(BodyMode::Form), stored);
+    assert_eq!(ignoring(BodyMode::Form).version, 4);
+    let json = Recipe::new(BodyMode::Json, Vec::new(), true);
+    assert_eq!(json.ignoring(vec!["/at".to_owned()]).version, 1);
 }

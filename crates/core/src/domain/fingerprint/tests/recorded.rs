@@ -89,7 +89,7 @@ fn references_are_the_same_after_a_fingerprint_has_checked_the_json() {
 #[test]
 fn the_requests_have_valid_and_broken_json_and_references() {
     let (rules, path, claims) = (reference_rules(), PathValues::default(), ClaimValues::default());
-    let json = recipe(BodyMode::Json { ignore: Vec::new() });
+    let json = recipe(BodyMode::Json);
     let (mut broken, mut without_references, mut with_references) = (0, 0, 0);
     for request in requests() {
         if request.fingerprint_or_bytes(&json).1 {

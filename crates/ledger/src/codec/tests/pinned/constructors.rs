@@ -41,12 +41,13 @@ pub(super) fn recipe(
 ) -> Recipe {
     let body = match mode {
         "raw" => BodyMode::Raw,
-        "json" => BodyMode::Json { ignore: pointers },
+        "json" => BodyMode::Json,
         "form" => BodyMode::Form,
         "multipart" => BodyMode::Multipart,
         _ => BodyMode::None,
     };
-    Recipe { version, ..Recipe::new(body, headers, authority).ignoring(fields) }
+    let pointers = if body == BodyMode::Json { pointers } else { Vec::new() };
+    Recipe { version, ..Recipe::new(body, headers, authority).ignoring(pointers).ignoring(fields) }
 }
 
 /// The caller fills in the numbers and times.

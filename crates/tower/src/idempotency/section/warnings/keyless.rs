@@ -34,7 +34,7 @@ impl RouteWarnings<'_, '_> {
                  has stored keys, keep the present scope as `previous_scope`",
             );
         }
-        if *rules.recipe.mode() == BodyMode::Raw
+        if rules.recipe.mode == BodyMode::Raw
             && self.all.is_default(&[self.section, &["fingerprint", "body"]].concat())
         {
             self.refuse(
@@ -45,7 +45,7 @@ impl RouteWarnings<'_, '_> {
                  follow docs/use-cases/requests-without-a-key.md#change-what-it-compares",
             );
         }
-        if rules.recipe.ignored().any(is_csrf_token) {
+        if rules.recipe.ignored.iter().any(|it| is_csrf_token(it)) {
             self.warn(
                 Name::KeylessCsrf,
                 &["fingerprint", "ignore"],

@@ -27,7 +27,7 @@ impl RouteWarnings<'_, '_> {
             );
         }
         let resends = rules.policy.takeover != Takeover::Never || rules.resends();
-        if resends && rules.recipe.ignored().next().is_some() {
+        if resends && !rules.recipe.ignored.is_empty() {
             self.warn(
                 Name::RunsAgain,
                 &["fingerprint", "ignore"],

@@ -49,7 +49,7 @@ impl RouteWarnings<'_, '_> {
                  unless the API reads its key from the same place; write `reject` if it doesn't",
             );
         }
-        if *rules.recipe.mode() == BodyMode::None && !needs_no_body(rules) {
+        if rules.recipe.mode == BodyMode::None && !needs_no_body(rules) {
             self.warn(
                 Name::BodyNotCompared,
                 &["fingerprint", "body"],

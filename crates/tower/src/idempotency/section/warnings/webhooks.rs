@@ -24,7 +24,8 @@ impl RouteWarnings<'_, '_> {
                  looks up the current state and acts only on a change",
             );
         }
-        if rules.is_unverified() && rules.recipe.ignored().any(|it| !it.starts_with(Recipe::QUERY))
+        if rules.is_unverified()
+            && rules.recipe.ignored.iter().any(|it| !it.starts_with(Recipe::QUERY))
         {
             self.warn(
                 Name::IgnoreUnused,
