@@ -1,6 +1,8 @@
 //! What is stored for a completed key.
 
-use super::{AttemptId, FencingToken, Fingerprint, KeptName, Origin, StoredResponse, Timestamp};
+use std::fmt;
+
+use super::{AttemptId, FencingToken, Fingerprint, Origin, StoredResponse, Timestamp};
 
 /// The answer that every retry gets until `expires_at`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +17,16 @@ pub struct Record {
     pub name: Option<KeptName>,
     pub completed_at: Timestamp,
     pub expires_at: Timestamp,
+}
+
+/// Stays text until an operator asks for it, because a replay doesn't need it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct KeptName(pub Box<[u8]>);
+
+impl fmt::Debug for KeptName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("KeptName(<hidden>)")
+    }
 }
 
 // === impl Record ===

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http::{HeaderMap, Method, StatusCode, header::LOCATION};
 
-use super::{KeyId, NoteKind, StoredResponse};
+use super::KeyId;
 
 /// Links a stored redirect to the request that follows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,11 +49,11 @@ impl NextHop {
         Some(Self { digest, retention: Duration::from_millis(millis.parse().ok()?) })
     }
 
-    pub fn write(self, response: &mut StoredResponse) {
+    pub(crate) fn text(self) -> String {
         // Redirects that never expire all end on the last day, so they share a partition of the
         // record store.
         let millis =
             if self.retention < FOREVER { self.retention.as_millis() } else { u64::MAX.into() };
-        response.note(NoteKind::NextHop, format!("{} {millis}", KeyId::from_bytes(self.digest)));
+        format!("{} {millis}", KeyId::from_bytes(self.digest))
     }
 }
