@@ -275,6 +275,11 @@ fn add_caller(key: &mut KeyName, scope: BTreeMap<String, Lines>) -> Result<(), P
         }
         if let Some(claim) = name.strip_prefix(ClaimValues::PREFIX) {
             for line in lines {
+                // With a pasted line break, the lookup would report that the key has never run.
+                if line.contains(|it: char| it.is_ascii_control() && it != '\t') {
+                    let wrong = format_args!("scope: the value of {name} has a control character");
+                    return Err(Problem::bad_request(wrong));
+                }
                 key.claims.add(claim, Some(line.trim_matches([' ', '\t'])));
             }
             continue;

@@ -47,6 +47,7 @@ async fn missing_keys_and_invalid_requests_get_a_problem() {
     let harness = Harness::new(None);
     let lookup = |route: &str, scope: Value| json!({ "route": route, "key": "k", "scope": scope });
     let key = |scope: Value| lookup("charges", scope);
+    let pasted = json!({ "x-api-key": "a", "claim:sub": "shop\n" });
     let alice = || json!({ "X-Api-Key": "a" });
     for (target, body, status, code) in [
         (format!("/api/v1/keys/{}", id(1)), None, 404, "key-absent"),
@@ -60,6 +61,7 @@ async fn missing_keys_and_invalid_requests_get_a_problem() {
         ("/api/v1/keys/lookup".into(), Some(key(json!({}))), 400, "bad-request"),
         ("/api/v1/keys/lookup".into(), Some(key(json!({ "a b": "c" }))), 400, "bad-request"),
         ("/api/v1/keys/lookup".into(), Some(key(json!({ "a": "\n" }))), 400, "bad-request"),
+        ("/api/v1/keys/lookup".into(), Some(key(pasted)), 400, "bad-request"),
         ("/api/v1/keys/lookup".into(), Some(lookup("plain", alice())), 400, "bad-request"),
         ("/api/v1/keys/lookup".into(), Some(lookup("odd", alice())), 404, "no-route"),
         ("/api/v1/keys/lookup".into(), Some(json!({ "key": "k" })), 400, "bad-request"),
