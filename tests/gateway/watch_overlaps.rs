@@ -1,8 +1,9 @@
 //! Shadow mode counts a retry that ends before its first try, as it does while an API hangs.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use oncegate_testing::{Config, Gateway, Step, Upstream, answer, eventually, post};
+use tokio::time::Instant;
 
 use crate::{held_back::printed, watch::counted};
 
