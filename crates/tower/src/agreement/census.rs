@@ -26,7 +26,7 @@ const PAGE_SIZE: usize = 1000;
 /// Each route that has unknown keys, with the start of its oldest.
 pub type UnknownKeys = HashMap<Arc<str>, Timestamp>;
 
-/// What the rules and the census tell each other. Clones share it, and all are equal.
+/// State that the rules and the census share. Clones share it too, and all values compare as equal.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Census {
     /// The last look, until it is used.

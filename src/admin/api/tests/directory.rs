@@ -1,4 +1,4 @@
-//! Stands for a running gateway in the tests of the admin listener.
+//! A fake gateway for the tests of the admin listener.
 
 use std::{
     collections::HashMap,

@@ -76,7 +76,7 @@ impl CallerNames {
 
     /// The name of the caller that has this scope, this certificate and these claims.
     ///
-    /// A text that is too long is cut, and the digest then tells its callers apart. An anonymous request has none.
+    /// A long text is cut, and gets a digest so that two callers still differ. An anonymous request has no name.
     pub fn name(
         &self,
         scope: &Scope,
@@ -103,7 +103,7 @@ impl CallerNames {
         }
     }
 
-    /// The digest of the whole scope, which a log may have. Nobody can test a guess against it without the secret.
+    /// The digest of the whole scope, which is safe to log. Nobody can test a guess against it without the secret.
     pub fn digest(&self, scope: &Scope) -> Option<String> {
         let (secret, maker) = self.maker.as_ref().filter(|_| self.anonymous != Some(*scope))?;
         let mut digest = Digest::new(Some(secret), LABEL);
