@@ -1,5 +1,5 @@
 # Runs the steps of .ci/run side by side, for each pull request and each commit on main.
-# Once a week, and when it is started by hand, it runs those of `.ci/run full`.
+# Once a week, and when it is started by hand, it runs those of `.ci/run full`, and `.ci/run advisories`.
 name: CI
 
 on:
