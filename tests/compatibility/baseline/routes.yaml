@@ -17,6 +17,7 @@ routes:
       max_stored_body: 256KiB
       responses: { "400": release, "599": store }
       circuit_breaker: true
+      references: { order: /ref, caller: scope }
       store_key: always
   - name: unkeyed
     match: { path: /unkeyed }
