@@ -3,6 +3,17 @@
 use std::time::Duration;
 
 use oncegate_core::domain::jitter;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+/// The pauses between the tries of one piece of work. Each is at most a quarter of all those before it. So the
+/// work goes on soon after brief trouble, and servers that refuse it for long get few requests.
+#[derive(Debug)]
+pub(crate) struct Pauses {
+    first: Duration,
+    longest: Duration,
+    total: Duration,
+}
 
 const MIN_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
@@ -12,4 +23,25 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 pub(super) fn backoff(failures: u32) -> Duration {
     let max = MIN_BACKOFF.saturating_mul(1 << failures.min(10)).min(MAX_BACKOFF);
     max / 2 + jitter(max / 2)
+}
+
+// === impl Pauses ===
+
+impl Pauses {
+    pub(crate) fn new(first: Duration, longest: Duration) -> Self {
+        Self { first, longest, total: Duration::ZERO }
+    }
+
+    /// Waits for the next pause, of which half is random.
+    pub(crate) async fn wait(&mut self) {
+        let max = (self.total / 4).clamp(self.first, self.longest);
+        let pause = max / 2 + jitter(max / 2);
+        self.total += pause;
+        sleep(pause).await;
+    }
+
+    /// The same, but `end` cuts the pause short.
+    pub(crate) async fn wait_unless(&mut self, end: &CancellationToken) {
+        end.run_until_cancelled(self.wait()).await;
+    }
 }

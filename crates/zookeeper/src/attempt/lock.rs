@@ -28,6 +28,7 @@ use zookeeper_client::CreateMode;
 use crate::{
     core::Core,
     paths::{self, KeyPaths, Sequence},
+    pause::Pauses,
     session::{
         AttemptGuard, Session,
         request_error::{RequestError, ServerError},
@@ -96,6 +97,9 @@ pub(crate) const SWEEPER: &[u8] = b"sweeper";
 
 /// The longest pause before a failed request is repeated.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
+
+/// The longest pause between two tries to delete a node, if the servers go on refusing that.
+const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(5);
 
 /// How long to wait for a node that cannot be watched.
 const UNWATCHED_WAIT: Duration = Duration::from_secs(1);
@@ -219,8 +223,10 @@ impl Lock {
         self.guard.set_lock(false);
         if !is_deleted(&self).await {
             core.spawn_end(async move {
-                while !self.session().lost.is_cancelled() && !is_deleted(&self).await {
-                    sleep(MAX_PAUSE).await;
+                let (lost, mut pauses) =
+                    (&self.session().lost, Pauses::new(MAX_PAUSE, MAX_PAUSE_REFUSED));
+                while !lost.is_cancelled() && !is_deleted(&self).await {
+                    pauses.wait_unless(lost).await;
                 }
             });
         }

@@ -3,17 +3,18 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{
-    domain::{AttemptId, Intent, KeyId, jitter},
+    domain::{AttemptId, Intent, KeyId},
     telemetry::ensemble::Operation,
 };
 use oncegate_ledger::codec::Stored;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use zookeeper_client::MultiWriteResult;
 
 use super::lock::{Lock, NotLowest, NotQueued};
 use crate::{
     core::Core,
     paths::KeyPaths,
+    pause::Pauses,
     session::{
         Session,
         client::Op,
@@ -45,8 +46,9 @@ enum Failed {
     Retry,
 }
 
-/// The longest pause between two tries.
-const MAX_PAUSE: Duration = Duration::from_millis(200);
+/// The first and the longest pause between two tries.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// How long one wait for a session takes before the next begins.
 const SESSION_WAIT: Duration = Duration::from_mins(1);
@@ -63,13 +65,14 @@ pub(super) async fn reacquire(
     former: Lock,
 ) -> Option<Reacquired> {
     let mut claim = Claim { intent, ours: vec![intent.attempt_id], former: Some(former) };
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
         let until = Instant::now() + SESSION_WAIT;
         let Some(session) = core.sessions.usable_until(key, until).await else { continue };
         match try_once(core, &session, paths, &mut claim).await {
             Ok(reacquired) => return Some(reacquired),
             Err(Failed::KeyLost) => return None,
-            Err(Failed::Retry) => sleep(jitter(MAX_PAUSE)).await,
+            Err(Failed::Retry) => pauses.wait().await,
         }
     }
 }
@@ -120,12 +123,13 @@ async fn write(
     Claim { intent, ours, .. }: &Claim<'_>,
 ) -> Result<(Intent, i32), Failed> {
     let mut renamed = Intent { attempt_id: lock.guard.attempt(), ..(*intent).clone() };
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
     while !session.lost.is_cancelled() {
         let node = match session.client.get(&paths.record).await {
             Ok(Some(node)) => node,
             Ok(None) => return Err(Failed::KeyLost),
             Err(_) => {
-                sleep(jitter(MAX_PAUSE)).await;
+                pauses.wait_unless(&session.lost).await;
                 continue;
             }
         };
@@ -160,7 +164,7 @@ async fn write(
                 session.barrier().await;
             }
             Err(RequestError::Refused { .. } | RequestError::NotSent(_)) => {
-                sleep(jitter(MAX_PAUSE)).await;
+                pauses.wait_unless(&session.lost).await;
             }
         }
     }

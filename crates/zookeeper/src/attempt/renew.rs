@@ -13,12 +13,13 @@ use oncegate_ledger::{
     codec::Stored,
     lifecycle::late::{self, Term},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::lock::Lock;
 use crate::{
     core::Core,
     paths::KeyPaths,
+    pause::Pauses,
     session::{
         Session,
         client::{Node, Op},
@@ -30,7 +31,9 @@ use crate::{
 const SESSION_WAIT: Duration = Duration::from_mins(1);
 const MAX_TRIES: usize = 60;
 
-const PAUSE: Duration = Duration::from_millis(200);
+/// The first and the longest pause between two tries.
+const FIRST_PAUSE: Duration = Duration::from_millis(200);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 /// Call this when the attempt with `token` has stored its end, or may have. If the write was late, or a
 /// response would be kept for less than `at_least`, a background task writes the record again.
@@ -46,6 +49,7 @@ pub(crate) fn if_late(
     }
     let task = Arc::clone(core);
     core.spawn_end(async move {
+        let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
         for _ in 0..MAX_TRIES {
             let waiting = task.sessions.usable_until(&key, Instant::now() + SESSION_WAIT);
             let Some(session) = task.closing.run_until_cancelled(waiting).await else { return };
@@ -54,7 +58,7 @@ pub(crate) fn if_late(
             if try_once(&task, &session, &paths, token, at_least).await.is_some() {
                 return;
             }
-            sleep(PAUSE).await;
+            pauses.wait_unless(&task.closing).await;
         }
     });
 }
