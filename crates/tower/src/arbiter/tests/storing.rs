@@ -74,9 +74,12 @@ async fn no_response_is_passed_on_if_the_end_of_its_attempt_is_not_stored() {
             Box::pin(ready(Ok(owner(&first_intent(ids.current), held))))
         });
 
-        for status in [201, 429, 504] {
+        // A response that releases the key has paid nothing, so its client is always invited to retry.
+        for (status, refusal) in
+            [(201, after_a_response), (429, Refusal::AnswerNotStored), (504, after_a_response)]
+        {
             let verdict = world.request_ending("a", move |number| answered(number, status)).await;
-            assert_eq!(refusal_of(&verdict), after_a_response, "{status}");
+            assert_eq!(refusal_of(&verdict), refusal, "{status}");
         }
         let not_sent = |_: Attempt| async { Execution::<u32>::NotSent };
         let verdict = world.arbiter.judge(world.call("k", "a"), not_sent).await;
