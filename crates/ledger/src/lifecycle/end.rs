@@ -12,9 +12,9 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{Cause, Intent, Record, Timestamp};
+use oncegate_core::domain::{AttemptId, Cause, Intent, Record, Timestamp};
 
-use crate::{End, Ended};
+use crate::{End, EndError, Ended, codec::Stored};
 
 /// What replaces the intent of an attempt.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub fn may_free(intent: &Intent) -> bool {
 
 /// Returns the result for an attempt that wanted to store `own`, but finds that its key is already completed.
 /// The same response means that its own write has succeeded. Any other was stored by an operator.
-pub fn found_completed(own: &Record, stored: Record) -> Ended {
+pub(super) fn found_completed(own: &Record, stored: Record) -> Ended {
     // An operator can erase a response before the reply to its commit arrives.
     let is_same = |own: &Record| stored.response == own.response && stored.name == own.name;
     if is_same(own) || is_same(&own.erased()) {
@@ -75,6 +75,36 @@ impl Ending {
             Self::Complete(record) => record.attempt_id == intent.attempt_id,
             Self::Abandon(own) => own.attempt_id == intent.attempt_id && own.cause.is_some(),
             Self::Free => may_free(intent),
+        }
+    }
+
+    /// Says how the attempt `ours` has ended, if it can no longer write this ending and finds that its key has
+    /// `stored`. An earlier try whose reply was lost may have written it. `None` means that the key is absent.
+    pub fn found(&self, ours: AttemptId, stored: Option<Stored>) -> Result<Ended, EndError> {
+        match (self, stored) {
+            (Self::Complete(own), Some(Stored::Completed(record))) if record.attempt_id == ours => {
+                Ok(found_completed(own, record))
+            }
+            (_, Some(Stored::Completed(record))) if record.attempt_id == ours => {
+                Ok(Ended::Decided(Arc::new(record)))
+            }
+            (Self::Abandon(_), Some(Stored::Intent { intent, ended_at: Some(_) }))
+                if intent.attempt_id == ours =>
+            {
+                Ok(Ended::Unknown)
+            }
+            (Self::Free, None) => Ok(Ended::Released),
+            // Another attempt has the key, and its number is 1. An attempt that took over our intent would have
+            // a higher number. So our intent was already gone, and the release counts as done.
+            (Self::Free, Some(Stored::Intent { intent, .. }))
+                if intent.attempt == 1 && intent.attempt_id != ours =>
+            {
+                Ok(Ended::Released)
+            }
+            (Self::Free, Some(Stored::Completed(record))) if record.attempt == 1 => {
+                Ok(Ended::Released)
+            }
+            _ => Err(EndError::LockLost),
         }
     }
 

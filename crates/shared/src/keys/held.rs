@@ -16,7 +16,7 @@ use oncegate_ledger::{
     BoxFuture, End, EndError, Ended, Gate, Held, Hold, LockPlace,
     codec::Stored,
     lifecycle::{
-        end::{Ending, found_completed},
+        end::Ending,
         late::{self, Term},
     },
 };
@@ -145,29 +145,11 @@ impl HeldKey {
             (None, Ending::Complete(record)) => Ok(Ended::Completed(Arc::from(record))),
             (None, Ending::Abandon(_)) => Ok(Ended::Unknown),
             (None, Ending::Free) => Ok(Ended::Released),
-            (Some(row), ending) => match (self.decode(row.as_ref()).map(|it| it.stored), ending) {
-                (Some(Stored::Completed(record)), Ending::Complete(own))
-                    if record.attempt_id == own.attempt_id =>
-                {
-                    Ok(found_completed(&own, record))
-                }
-                (Some(Stored::Completed(record)), _)
-                    if record.attempt_id == self.intent.attempt_id =>
-                {
-                    Ok(Ended::Decided(Arc::new(record)))
-                }
-                // Another attempt has the key, and its number is 1. An attempt that took over our intent
-                // would have a higher number. So our intent was already gone, and the release counts as done.
-                (Some(Stored::Intent { intent, .. }), Ending::Free)
-                    if intent.attempt == 1 && intent.attempt_id != self.intent.attempt_id =>
-                {
-                    Ok(Ended::Released)
-                }
-                (Some(Stored::Completed(record)), Ending::Free) if record.attempt == 1 => {
-                    Ok(Ended::Released)
-                }
-                _ => Err(EndError::LockLost),
-            },
+            (Some(None), ending) => ending.found(self.intent.attempt_id, None),
+            (Some(Some(row)), ending) => {
+                let value = self.decode(Some(&row)).ok_or(EndError::LockLost)?;
+                ending.found(self.intent.attempt_id, Some(value.stored))
+            }
         }
     }
 

@@ -1,13 +1,7 @@
 //! Ends an attempt whose lock is gone: finds what it has stored, or stores its answer with another session.
 
-use std::sync::Arc;
-
 use oncegate_core::domain::{KeyId, Record, jitter};
-use oncegate_ledger::{
-    EndError, Ended,
-    codec::Stored,
-    lifecycle::end::{Ending, found_completed},
-};
+use oncegate_ledger::{EndError, Ended, codec::Stored, lifecycle::end::Ending};
 use tokio::{
     sync::oneshot,
     time::{Instant, sleep},
@@ -18,7 +12,7 @@ use super::{
     reacquire::{Reacquired, reacquire},
     stored::Found,
 };
-use crate::{core::Core, paths::KeyPaths, records};
+use crate::{core::Core, paths::KeyPaths, records, session::client::Node};
 
 // === impl HeldKey ===
 
@@ -34,7 +28,7 @@ impl HeldKey {
                 () = core.sessions.closing() => return Err(EndError::LockLost),
             };
             let Some(Reacquired { lock, intent, version }) = reacquired else {
-                return find_stored(&core, &key, &paths, &record).await;
+                return find_stored(&core, &key, &paths, record).await;
             };
             record.attempt_id = intent.attempt_id;
             self =
@@ -50,14 +44,11 @@ impl HeldKey {
 
     /// Finds out from the record how the attempt ended, because its lock is gone.
     pub(super) async fn find_end(&self, change: &Ending) -> Result<Ended, EndError> {
-        let ours = self.intent.attempt_id;
         let stored = loop {
             match self.lock.session().client.get(&self.paths.record).await {
-                Ok(Some(node)) => {
-                    break Found::read(&self.key, node, &self.core).ok().map(|found| found.stored);
-                }
+                Ok(Some(node)) => break Some(decode(&self.core, &self.key, node)?),
                 Ok(None) => match change {
-                    Ending::Free => return Ok(Ended::Released),
+                    Ending::Free => break None,
                     Ending::Complete(_) | Ending::Abandon(_) => {
                         break records::find(&self.core, self.lock.session(), self.key).await?;
                     }
@@ -66,28 +57,7 @@ impl HeldKey {
                 Err(_) => sleep(jitter(MAX_PAUSE)).await,
             }
         };
-        match (stored, change) {
-            (Some(Stored::Completed(record)), change) if record.attempt_id == ours => {
-                Ok(match change {
-                    Ending::Complete(own) => found_completed(own, record),
-                    Ending::Abandon(_) | Ending::Free => Ended::Decided(Arc::new(record)),
-                })
-            }
-            (Some(Stored::Intent { intent, ended_at: Some(_) }), Ending::Abandon(_))
-                if intent.attempt_id == ours =>
-            {
-                Ok(Ended::Unknown)
-            }
-            // Our session was still alive when the servers refused the transaction in `store`. So unless
-            // somebody changed a node by hand, an earlier try whose reply was lost has released the key, and
-            // another attempt has begun since. After a change by hand, this can also be a takeover. Reporting
-            // a release is harmless then, because an attempt only frees its key if it had no effect, and its
-            // intent is gone either way.
-            (Some(Stored::Intent { intent, .. }), Ending::Free) if intent.attempt_id != ours => {
-                Ok(Ended::Released)
-            }
-            _ => Err(EndError::LockLost),
-        }
+        change.found(self.intent.attempt_id, stored)
     }
 }
 
@@ -96,7 +66,7 @@ async fn find_stored(
     core: &Core,
     key: &KeyId,
     paths: &KeyPaths,
-    record: &Record,
+    record: Record,
 ) -> Result<Ended, EndError> {
     let until = Instant::now() + core.settings.timeout;
     let Some(session) = core.sessions.usable_until(key, until).await else {
@@ -104,7 +74,7 @@ async fn find_stored(
     };
     let stored = loop {
         match session.client.get(&paths.record).await {
-            Ok(Some(node)) => break Found::read(key, node, core).ok().map(|found| found.stored),
+            Ok(Some(node)) => break Some(decode(core, key, node)?),
             Ok(None) => break records::find(core, &session, *key).await?,
             Err(_) if session.lost.is_cancelled() || Instant::now() >= until => {
                 return Err(reply_lost());
@@ -112,10 +82,11 @@ async fn find_stored(
             Err(_) => sleep(jitter(MAX_PAUSE)).await,
         }
     };
-    match stored {
-        Some(Stored::Completed(stored)) if stored.attempt_id == record.attempt_id => {
-            Ok(found_completed(record, stored))
-        }
-        _ => Err(EndError::LockLost),
-    }
+    let ours = record.attempt_id;
+    Ending::Complete(Box::new(record)).found(ours, stored)
+}
+
+/// A record that can't be read shows no end of ours.
+fn decode(core: &Core, key: &KeyId, node: Node) -> Result<Stored, EndError> {
+    Found::read(key, node, core).map(|found| found.stored).map_err(|_unreadable| EndError::LockLost)
 }
