@@ -40,6 +40,8 @@ pub(super) struct Survey {
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) due: Vec<Due>,
+    /// The unknown keys that have not expired, which must have a hint.
+    pub(super) unknown: Vec<KeyId>,
     /// What it costs to find and delete them, in reads of a key.
     pub(super) cost: usize,
 }
@@ -138,7 +140,9 @@ impl Survey {
         }
         let mut reads = Keys::new(&session.client, &core.layout, &open).with_children();
         while let Some(keys) = reads.next().await? {
-            work.due.extend(keys.into_iter().filter_map(|nodes| look_at_open(core, nodes, seen)));
+            for nodes in keys {
+                work.due.extend(look_at_open(core, nodes, seen, &mut work.unknown));
+            }
         }
         Ok(work)
     }
@@ -164,8 +168,13 @@ impl Survey {
     }
 }
 
-/// Counts a key that had no response, or returns it if it is due.
-fn look_at_open(core: &Core, nodes: KeyNodes, seen: &mut Pass) -> Option<Due> {
+/// Counts a key that had no response, or returns it if it is due. Adds it to `unknown` if it needs a hint.
+fn look_at_open(
+    core: &Core,
+    nodes: KeyNodes,
+    seen: &mut Pass,
+    unknown: &mut Vec<KeyId>,
+) -> Option<Due> {
     let KeyNodes { key, children, record } = nodes;
     let children = children?;
     let Some(node) = record else { return children.is_empty().then_some((key, 0)) };
@@ -178,7 +187,12 @@ fn look_at_open(core: &Core, nodes: KeyNodes, seen: &mut Pass) -> Option<Due> {
             seen.in_progress += 1;
         }
         _ if is_due(core, &found) => return Some((key, bytes)),
-        Stored::Intent { .. } => seen.unknown += 1,
+        Stored::Intent { .. } => {
+            seen.unknown += 1;
+            if !found.is_expired {
+                unknown.push(key);
+            }
+        }
         Stored::Completed(_) => seen.completed += 1,
     }
     seen.bytes += u64::from(bytes);

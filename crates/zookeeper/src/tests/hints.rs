@@ -1,4 +1,4 @@
-//! The list of unknown keys agrees with what an operator has seen.
+//! The list of unknown keys has each key that an operator has seen, or that a sweep has read.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,9 +8,63 @@ use oncegate_ledger::{
     suite::requests::{executing, request},
 };
 use tokio::time::sleep;
+use zookeeper_client::Error;
 
-use super::harness::{TICK, settings_with};
-use crate::{ZooKeeper, memory::Servers};
+use super::{
+    harness::{TICK, settings_with},
+    rig::{Rig, open},
+};
+use crate::{
+    ZooKeeper,
+    memory::{
+        Servers,
+        traps::{Mishap, Trap, Verb},
+    },
+    sweep,
+};
+
+const MOMENT: Duration = Duration::from_secs(1);
+
+/// Leaves the key 1 unknown, while the servers refuse all hints with `error`.
+async fn unknown_without_hint(rig: &Rig, error: Error) -> (Arc<ZooKeeper>, Trap) {
+    let gateway = open(rig.settings(0)).await;
+    // The first search and the first sweep are over after this.
+    sleep(15 * MOMENT).await;
+    let refusal =
+        rig.servers.trap_each(0, Mishap::Refuse(error), |it| it.has(Verb::Create, "/unknown/"));
+    let hold = executing(&(Arc::clone(&gateway) as _), request(1)).await;
+    hold.abandon(Cause::TimedOut).await.unwrap();
+    sleep(MOMENT).await;
+    assert_eq!(gateway.unsettled().await.unwrap(), []);
+    (gateway, refusal)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_throttled_hint_is_repeated() {
+    let rig = Rig::start();
+    let (gateway, refusal) = unknown_without_hint(&rig, Error::Throttled).await;
+
+    drop(refusal);
+    sleep(MOMENT).await;
+
+    assert_eq!(gateway.unsettled().await.unwrap(), [request(1).key]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hint_that_was_refused_for_good_is_added_by_the_next_sweep() {
+    let rig = Rig::start();
+    let (gateway, refusal) = unknown_without_hint(&rig, Error::NoAuth).await;
+    let _running = executing(&(Arc::clone(&gateway) as _), request(2)).await;
+    assert_eq!(refusal.caught(), 1);
+    let session = gateway.core.sessions.any().unwrap();
+    let pass = sweep::pass(&gateway.core, &session).await;
+    assert_eq!(pass.expect("a refused hint stops no sweep").unknown, 1);
+
+    drop(refusal);
+    sweep::pass(&gateway.core, &session).await.unwrap();
+
+    assert_eq!(gateway.unsettled().await.unwrap(), [request(1).key]);
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_key_that_was_shown_as_unknown_is_in_the_next_list() {

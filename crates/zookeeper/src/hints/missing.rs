@@ -1,0 +1,92 @@
+//! Adds the hints that unknown keys lack. Without its hint, a key is in no list and in no alert.
+
+use std::{collections::HashSet, sync::Arc};
+
+use oncegate_core::domain::{Intent, KeyId};
+use parking_lot::Mutex;
+
+use super::{BATCH, FIRST_PAUSE, MAX_PAUSE, search::find};
+use crate::{
+    core::Core,
+    pause::Pauses,
+    session::{
+        Session,
+        join::join_all,
+        reads::{Content, Read},
+    },
+};
+
+/// The keys for which a task is about to try a hint. Each list and each sweep can find a hint missing again, so
+/// without this, the tasks would pile up for as long as the servers refuse it.
+#[derive(Debug, Default)]
+pub(crate) struct PendingHints(Mutex<HashSet<KeyId>>);
+
+/// The most keys that wait for their hint. A sweep adds those of further keys.
+const MAX_PENDING: usize = 100_000;
+
+// === impl PendingHints ===
+
+impl PendingHints {
+    /// Returns whether the caller must try the hint.
+    fn insert(&self, key: KeyId) -> bool {
+        let mut keys = self.0.lock();
+        keys.len() < MAX_PENDING && keys.insert(key)
+    }
+
+    fn remove(&self, key: &KeyId) {
+        self.0.lock().remove(key);
+    }
+}
+
+// === impl Core ===
+
+impl Core {
+    /// Adds a hint in the background. Tries until the error is final, or the ledger closes.
+    pub(super) fn hint_later(self: &Arc<Self>, key: KeyId) {
+        if !self.pending_hints.insert(key) {
+            return;
+        }
+        let core = Arc::clone(self);
+        self.spawn_end(async move {
+            let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
+            loop {
+                // This try can find a hint that is deleted just afterwards. So whoever asks for the hint from now
+                // on gets another task, which replaces this one.
+                core.pending_hints.remove(&key);
+                let is_over = core.hint(key).await || core.closing.is_cancelled();
+                if is_over || !core.pending_hints.insert(key) {
+                    return;
+                }
+                pauses.wait_unless(&core.closing).await;
+            }
+        });
+    }
+}
+
+/// Adds the missing hints of `keys`, which were unknown a moment ago. Returns the intents of the keys that got
+/// one, without aliases.
+///
+/// This never fails, because the caller's work must go on. A sweep may be what makes room for the hints.
+pub(crate) async fn add(core: &Arc<Core>, session: &Session, keys: &[KeyId]) -> Vec<Intent> {
+    let mut added = Vec::new();
+    for batch in keys.chunks(BATCH) {
+        let missing = without_hint(core, session, batch).await;
+        let finds = missing.iter().map(|key| Box::pin(find(core, session, *key))).collect();
+        for (key, found) in missing.iter().zip(join_all(finds).await) {
+            match found {
+                Ok(intent) => added.extend(intent.filter(|it| !it.origin.is_alias())),
+                Err(error) if error.is_final() => {}
+                Err(_) => core.hint_later(*key),
+            }
+        }
+    }
+    added
+}
+
+/// Reads the hints in one round trip. If that fails, each may be missing.
+async fn without_hint(core: &Core, session: &Session, keys: &[KeyId]) -> Vec<KeyId> {
+    let reads: Vec<_> = keys.iter().map(|key| Read::Data(core.layout.hint(key))).collect();
+    let Ok(hints) = session.client.read_all(&reads).await else { return keys.to_vec() };
+    let missing = keys.iter().zip(hints).filter(|(_, hint)| matches!(hint, Content::Missing));
+    missing.map(|(key, _)| *key).collect()
+}
