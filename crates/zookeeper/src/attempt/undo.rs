@@ -3,7 +3,7 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use oncegate_core::{
-    domain::{AttemptId, KeyId, jitter},
+    domain::{AttemptId, KeyId},
     telemetry::ensemble::Operation,
 };
 use oncegate_ledger::{codec::Stored, lifecycle::end::may_free};
@@ -13,6 +13,7 @@ use super::lock::{Lock, NotLowest};
 use crate::{
     core::Core,
     paths::KeyPaths,
+    pause::Pauses,
     session::{
         AttemptGuard, Session,
         client::Op,
@@ -27,11 +28,15 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// which usually means that the session has ended. It is short, because retries wait behind our node.
 const LAST_SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The longest pause between two tries.
-const MAX_PAUSE: Duration = Duration::from_millis(200);
+/// The first and the longest pause after a failure. A try can take a dozen requests.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 
-/// The longest pause between two tries while the servers refuse to list the key's nodes.
-const MAX_PAUSE_REFUSED: Duration = Duration::from_secs(2);
+/// The longest pause while our node has the lock, and so keeps retries waiting.
+const MAX_PAUSE_WITH_LOCK: Duration = Duration::from_secs(5);
+
+/// The first pause after a refusal that lasts until somebody changes the configuration.
+const FIRST_PAUSE_REFUSED: Duration = Duration::from_secs(1);
 
 /// How long one wait for a session takes before the next begins.
 const SESSION_WAIT: Duration = Duration::from_mins(1);
@@ -50,8 +55,10 @@ struct Undone {
 /// How one try ended.
 enum Tried {
     Done,
+    /// There is no intent, but the former session may still write it.
+    TooEarly,
     Again,
-    /// The servers refuse to list the key's nodes. That can change, so another try follows.
+    /// The servers refuse a request for good. An operator can change that, so another try follows.
     Refused,
 }
 
@@ -71,13 +78,16 @@ pub(crate) fn start(core: &Arc<Core>, key: KeyId, guard: AttemptGuard) {
 
 async fn undo(core: &Arc<Core>, key: KeyId, mut undone: Undone) {
     let paths = core.layout.key(&key);
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
+    let mut pauses_refused = Pauses::new(FIRST_PAUSE_REFUSED, MAX_PAUSE);
     loop {
         let until = Instant::now() + SESSION_WAIT;
         let Some(session) = core.sessions.usable_until(&key, until).await else { continue };
         match try_once(core, &session, &paths, &mut undone).await {
             Tried::Done => return,
-            Tried::Again => sleep(jitter(MAX_PAUSE)).await,
-            Tried::Refused => sleep(jitter(MAX_PAUSE_REFUSED)).await,
+            Tried::TooEarly => sleep(SESSION_CHECK_INTERVAL).await,
+            Tried::Again => pauses.wait().await,
+            Tried::Refused => pauses_refused.wait().await,
         }
     }
 }
@@ -102,11 +112,9 @@ async fn try_once(
     match read_intent(core, session, paths, attempt).await {
         Ok(Some(_version)) => {}
         Ok(None) if had_ended => return Tried::Done,
-        // The former session may still write the intent.
         Ok(None) => {
             *guard = None;
-            sleep(SESSION_CHECK_INTERVAL).await;
-            return Tried::Again;
+            return Tried::TooEarly;
         }
         Err(_) => return Tried::Again,
     }
@@ -116,15 +124,9 @@ async fn try_once(
     };
     *guard = None;
     let tried = match wait_until_alone(session, paths, &lock, former).await {
-        Ok(()) => match read_intent(core, session, paths, attempt).await {
-            Ok(Some(version)) => {
-                if erase(session, paths, &lock, version).await {
-                    return Tried::Done;
-                }
-                Tried::Again
-            }
-            Ok(None) => Tried::Done,
-            Err(_) => Tried::Again,
+        Ok(()) => match free(core, &lock, paths, attempt).await {
+            Ok(()) => return Tried::Done,
+            Err(tried) => tried,
         },
         // Leaves the queue, so that others can use the key. Until a later try succeeds, the outcome of the
         // key is unknown.
@@ -133,6 +135,31 @@ async fn try_once(
     };
     lock.leave(core).await;
     tried
+}
+
+/// Erases the attempt's intent together with the lock. Otherwise it returns how the try has ended, and the caller
+/// must leave the queue.
+///
+/// Keeps the lock while it repeats a failed request, because a retry that waits behind our node would find the
+/// intent without a holder, and be told that the outcome is unknown.
+async fn free(core: &Core, lock: &Lock, paths: &KeyPaths, attempt: AttemptId) -> Result<(), Tried> {
+    let session = lock.session();
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE_WITH_LOCK);
+    while !lock.guard.is_lost() {
+        let erased = match read_intent(core, session, paths, attempt).await {
+            Ok(Some(version)) => erase(session, paths, lock, version).await,
+            Ok(None) => return Err(Tried::Done),
+            Err(error) => Err(error),
+        };
+        match erased {
+            Ok(()) => return Ok(()),
+            Err(error) if error.is_final() => return Err(Tried::Refused),
+            // Our lock is gone.
+            Err(RequestError::Refused { index: 0, error: ServerError::NoNode }) => break,
+            Err(_) => pauses.wait_unless(&session.lost).await,
+        }
+    }
+    Err(Tried::Again)
 }
 
 /// Waits until nobody else can change the record: neither the nodes before ours nor the former
@@ -172,18 +199,22 @@ async fn read_intent(
 
 /// Deletes the lock, the record and, if nobody waits, the key's node, in one transaction. Call it only with
 /// the lock.
-async fn erase(session: &Session, paths: &KeyPaths, lock: &Lock, version: i32) -> bool {
+async fn erase(
+    session: &Session,
+    paths: &KeyPaths,
+    lock: &Lock,
+    version: i32,
+) -> Result<(), RequestError> {
     let mut ops = vec![
         Op::Delete { path: lock.path.clone(), version: None },
         Op::Delete { path: paths.record.clone(), version: Some(version) },
         Op::Delete { path: paths.node.clone(), version: None },
     ];
     match session.transact(Operation::MultiExpire, ops.clone()).await {
-        Ok(_) => true,
         Err(error) if error.is_refused_with(&ServerError::NotEmpty) => {
             ops.pop();
-            session.transact(Operation::MultiExpire, ops).await.is_ok()
+            session.transact(Operation::MultiExpire, ops).await.map(drop)
         }
-        Err(_) => false,
+        erased => erased.map(drop),
     }
 }

@@ -5,9 +5,10 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{AttemptId, Cause};
 use oncegate_ledger::{
     KeyState, LedgerError, Operator,
-    suite::requests::{begin, executing, owner, patient, request, takeover},
+    suite::requests::{begin, executing, owner, patient, request, takeover, unknown},
 };
 use tokio::time::{Instant, sleep, timeout};
+use zookeeper_client::Error;
 
 use super::{ACCIDENTS, Accident, BUSY, Gateways, MOMENT, SOON, soon, until};
 use crate::{
@@ -175,4 +176,21 @@ async fn an_unsent_key_is_freed_through_a_server_that_has_not_seen_its_session_y
 
         assert_eq!(behind.show(request(1).key).await.unwrap(), None);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_whose_deletion_is_refused_for_good_keeps_no_retry_waiting() {
+    let gateways = Gateways::start().await;
+    let hold = owner(begin(&gateways.first, request(1)).await);
+    gateways.expire(&hold).await;
+    let refusal = gateways.servers.trap_each(0, Mishap::Refuse(Error::NoAuth), |request| {
+        request.has(Verb::Delete, "/record")
+    });
+    hold.release().await.unwrap_err();
+    soon(refusal.sprung()).await;
+
+    unknown(soon(begin(&gateways.second, patient(1))).await);
+
+    drop(refusal);
+    soon(until(async || gateways.show(1).await.is_none())).await;
 }
