@@ -64,6 +64,7 @@ pays_once() {
   request=(curl --silent --show-error --fail-with-body "${@:3}" http://127.0.0.1:8080/pay)
   until_answered "$api"
   before=$(curl -s "$api")
+  (printed 'docker run --rm') >"$work/created" 2>&1 || fail "$case: no ledger is created: $(cat "$work/created")"
   for round in first second; do
     printed 'docker run --detach' >/dev/null
     until_answered http://127.0.0.1:8080/

@@ -15,6 +15,8 @@ export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containe
 
 clean_up() {
   if [[ -e $CONTAINERS_STORAGE_CONF ]]; then
+    # First, because the container whose network it shares can't be removed before it.
+    podman rm --force --ignore --time 5 upstream >/dev/null 2>&1 || true
     podman rm --all --force --time 5 >/dev/null 2>&1 || true
     buildah rm --all >/dev/null 2>&1 || true
   fi
@@ -209,7 +211,11 @@ if podman exec gateway /bin/sh -c true 2>/dev/null; then
   fail "there is a shell"
 fi
 if start --rm --network none localhost/oncegate; then
-  fail "it stores keys although its filesystem is read-only"
+  fail "it starts without its volume"
+fi
+grep -qF 'volume is mounted' "$work/podman.log" || fail "it does not name the volume: $(cat "$work/podman.log")"
+if start --rm --network none localhost/oncegate ledger init --config /etc/oncegate/oncegate.yaml; then
+  fail "it creates a ledger although its filesystem is read-only"
 fi
 grep -qi 'read-only' "$work/podman.log" || fail "it does not give the reason: $(cat "$work/podman.log")"
 ok "there is no shell, and only the volume is writable"
