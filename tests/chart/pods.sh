@@ -27,7 +27,8 @@ END
   case $1 in
   embedded) printf '%s\n' '  ledger: { kind: embedded, embedded: { path: /var/lib/oncegate/oncegate.redb } }' \
     'replicas: 1' 'persistence: { enabled: true }' 'initLedger: true' ;;
-  etcd) printf '%s\n' '  ledger: { kind: etcd, etcd: { hosts: ["10.88.0.1:2389"] } }' 'initLedger: true' ;;
+  etcd) printf '%s\n' '  ledger: { kind: etcd, etcd: { hosts: ["10.88.0.1:2389"] } }' \
+    '  allow: [ledger-auth]' 'initLedger: true' ;;
   esac >>"$work/values.yaml"
 }
 
