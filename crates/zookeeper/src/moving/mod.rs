@@ -4,6 +4,7 @@
 //! open. A seal also raises the version of `history`, which each transaction of a session checks. So
 //! it ends all sessions, and no key changes after it.
 
+mod patience;
 mod site;
 mod source;
 mod target;

@@ -8,6 +8,7 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 use zookeeper_client::CreateMode;
 
+use super::patience::patiently;
 use crate::{
     core::Core,
     session::{
@@ -41,29 +42,12 @@ pub(super) struct State {
     pub(super) head: Head,
 }
 
-/// How often a read is sent, so that one slow reply or an election doesn't end a long move.
-const MAX_READS: usize = 5;
-
-/// Repeats a read that got no reply.
-pub(super) async fn patiently<T, F>(read: impl Fn() -> F) -> Result<T, RequestError>
-where
-    F: Future<Output = Result<T, RequestError>>,
-{
-    for _ in 1..MAX_READS {
-        match read().await {
-            Err(RequestError::InDoubt(_)) => {}
-            reply => return reply,
-        }
-    }
-    read().await
-}
-
 // === impl Site ===
 
 impl Site {
     pub(super) async fn open(settings: &Settings) -> Result<Self, BoxError> {
-        let (client, layout) = visit(settings).await?;
-        let id = id::read(&client, &layout).await?.ok_or(Refusal::NoLedger)?;
+        let (client, layout) = patiently(|| visit(settings)).await?;
+        let id = patiently(|| id::read(&client, &layout)).await?.ok_or(Refusal::NoLedger)?;
         Ok(Self { client, core: Core::new(settings.clone(), None, Handle::current()), id })
     }
 
@@ -74,7 +58,7 @@ impl Site {
         patiently(|| client.catch_up(layout.root())).await.map_err(|error| self.failed(&error))?;
         let root = patiently(|| client.get(layout.root())).await;
         let root = root.map_err(|error| self.failed(&error))?.ok_or(Refusal::NoLedger)?;
-        let head = Head::read(client, layout).await?;
+        let head = patiently(|| Head::read(client, layout)).await?;
         if let Some(trouble) = head.trouble() {
             return Err(trouble.into());
         }
@@ -99,16 +83,21 @@ impl Site {
     }
 
     /// Writes the root and `history`, and so ends all sessions and imports. Returns false if either has
-    /// changed since it was read.
+    /// changed since it was read, which can also be the work of a try whose reply was lost.
     pub(super) async fn store(&self, state: &State, phase: Phase) -> Result<bool, BoxError> {
         let layout = &self.core.layout;
-        create(&self.client, &layout.history()).await.map_err(|error| self.failed(&error))?;
+        self.create(&layout.history()).await?;
         let ops = [self.set_root(phase, &state.rules, state.version), state.head.replace(layout)];
-        match self.client.apply(&ops).await {
+        match patiently(|| self.client.apply(&ops)).await {
             Ok(()) => Ok(true),
             Err(error) if error.is_refused_with(&ServerError::BadVersion) => Ok(false),
             Err(error) => Err(self.failed(&error)),
         }
+    }
+
+    /// Creates a node unless it exists.
+    pub(super) async fn create(&self, path: &str) -> Result<(), BoxError> {
+        patiently(|| create(&self.client, path)).await.map_err(|error| self.failed(&error))
     }
 
     pub(super) fn set_root(&self, phase: Phase, rules: &[u8], version: i32) -> Op {
@@ -118,12 +107,17 @@ impl Site {
 
     /// Learns the servers' time from a short-lived node. Returns the transaction that created it.
     pub(super) async fn stamp(&self) -> Result<i64, BoxError> {
-        let path = format!("{}/clock-{}", self.core.layout.root(), random_id().simple());
-        let created = self.client.create(&path, b"", CreateMode::Ephemeral).await;
-        let (_, stat) = created.map_err(|error| self.failed(&error))?;
+        // Each try has its own name. The node of one whose reply was lost ends with the session.
+        let created = patiently(|| async {
+            let path = format!("{}/clock-{}", self.core.layout.root(), random_id().simple());
+            self.client.create(&path, b"", CreateMode::Ephemeral).await
+        });
+        let (path, stat) = created.await.map_err(|error| self.failed(&error))?;
         self.core.time().observe(stat.mtime);
-        self.client.delete(&path).await.map_err(|error| self.failed(&error))?;
-        Ok(stat.czxid)
+        match patiently(|| self.client.delete(&path)).await {
+            Err(error) if !error.is_refused_with(&ServerError::NoNode) => Err(self.failed(&error)),
+            Ok(()) | Err(_) => Ok(stat.czxid),
+        }
     }
 
     /// Changes whenever a session of a gateway begins or ends.

@@ -14,7 +14,7 @@ use oncegate_ledger::{
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::site::{Site, patiently};
+use super::{patience::patiently, site::Site};
 use crate::{
     agreement::count_keys,
     attempt::stored::Found,
@@ -64,7 +64,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Finds out whether keys are in a record store, and fails if that is not configured.
 async fn moved(site: &Site) -> Result<Option<Moved>, BoxError> {
-    let moved = match MovedNode::read(&site.client, &site.core.layout).await {
+    let moved = match patiently(|| MovedNode::read(&site.client, &site.core.layout)).await {
         Err(MovedError::Missing) => Moved::default(),
         read => read?.moved,
     };

@@ -1,7 +1,8 @@
 //! Writes the items of an export into an importing ledger.
 //!
 //! Each transaction also rewrites the root, by version. So it fails after another import has begun,
-//! after the move was cancelled, and if the servers have lost the transaction before it.
+//! after the move was cancelled, and if the servers have lost the transaction before it. For the same reason, a
+//! transaction can be sent twice, but is applied only once.
 
 use std::mem;
 
@@ -16,7 +17,7 @@ use oncegate_ledger::{
 };
 use uuid::Uuid;
 
-use super::site::Site;
+use super::{patience::patiently, site::Site};
 use crate::{
     heap::{
         self,
@@ -29,13 +30,20 @@ use crate::{
         body,
         moved::{self, Moved, MovedNode},
     },
-    session::{client::Op, history::Imported, op, prepare::create, request_error::RequestError},
+    session::{
+        client::Op,
+        history::Imported,
+        op,
+        request_error::{RequestError, ServerError},
+    },
 };
 
 pub(super) struct Import {
     site: Site,
     /// The version that this import has given the root.
     version: i32,
+    /// The version that it has given `history`. Whoever takes the target over raises that.
+    history_version: i32,
     /// The next transaction, and its size in bytes.
     ops: Vec<Op>,
     bytes: usize,
@@ -60,23 +68,24 @@ const MAX_NODE_BODY: usize = 512 * 1024;
 
 impl Import {
     pub(super) async fn start(site: Site, id: Uuid) -> Result<Self, BoxError> {
-        let version = loop {
+        let (version, history_version) = loop {
             let state = site.read().await?;
             state.standing.ensure_importing(id)?;
             if site.store(&state, Phase::Importing).await? {
-                break state.version.wrapping_add(1);
+                break (state.version.wrapping_add(1), state.head.version.wrapping_add(1));
             }
         };
         let (client, layout) = (&site.client, &site.core.layout);
-        create(client, &layout.watched()).await.map_err(|error| site.failed(&error))?;
+        site.create(&layout.watched()).await?;
         let records = site.core.records.as_ref().filter(|records| records.pace.moves);
         if let Some(records) = records {
-            moved::bind(client, layout, &*records.store).await?;
+            patiently(|| moved::bind(client, layout, &*records.store)).await?;
         }
         let has_store = records.is_some();
         let mut import = Self {
             site,
             version,
+            history_version,
             ops: Vec::new(),
             bytes: 0,
             heap_bytes: 0,
@@ -212,10 +221,22 @@ impl Import {
         ops.insert(0, self.site.set_root(phase, rules, self.version));
         self.recent.add(self.bytes, self.heap());
         (self.bytes, self.version) = (0, self.version.wrapping_add(1));
-        self.site.client.apply(&ops).await.map_err(|error| match error {
-            RequestError::Refused { index: 0, .. } => Refusal::Superseded.into(),
-            RequestError::Refused { .. } | RequestError::NotSent(_) | RequestError::InDoubt(_) => {
-                self.site.failed(&error)
+        let Err(error) = patiently(|| self.site.client.apply(&ops)).await else { return Ok(()) };
+        if !matches!(error, RequestError::Refused { index: 0, error: ServerError::BadVersion }) {
+            return Err(self.site.failed(&error));
+        }
+        if self.is_applied(phase).await? { Ok(()) } else { Err(Refusal::Superseded.into()) }
+    }
+
+    /// Whether the root has changed only because the servers have applied a try whose reply was lost.
+    async fn is_applied(&self, phase: Phase) -> Result<bool, BoxError> {
+        let state = self.site.read().await?;
+        Ok(match phase {
+            // Gateways may have written the root since. Only a whole import of this source opens the ledger.
+            Phase::Open { .. } => state.standing.phase == phase,
+            Phase::Importing | Phase::Sealed { .. } | Phase::Abandoned => {
+                state.standing.phase == phase
+                    && (state.version, state.head.version) == (self.version, self.history_version)
             }
         })
     }
@@ -233,7 +254,7 @@ impl Import {
         let (client, layout) = (&self.site.client, &self.site.core.layout);
         self.ops.push(head.replace(layout));
         if let Some(mark) = self.mark {
-            let node = MovedNode::read(client, layout).await?;
+            let node = patiently(|| MovedNode::read(client, layout)).await?;
             let moved = Moved { mark: Some(mark), moving: true, ..node.moved.clone() };
             self.ops.push(node.replace(layout, &moved));
         }

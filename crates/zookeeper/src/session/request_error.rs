@@ -99,6 +99,11 @@ impl RequestError {
         self.server_error() == Some(error)
     }
 
+    /// Whether a server refused the request only because it was busy.
+    pub(crate) fn is_throttled(&self) -> bool {
+        self.is_refused_with(&ServerError::Other(Error::Throttled))
+    }
+
     /// What happened and, if it is known, what to do about it.
     pub(crate) fn explained(&self) -> String {
         match self.remedy() {
