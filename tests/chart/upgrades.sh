@@ -6,6 +6,8 @@ printf 'config: {routes: [{name: all, upstream: payments, match: {path_prefix: /
 grep -q 'oncegate/config' "$work/large.yaml" && fail "an annotation is too large for Kubernetes"
 grep -q '^ *configMap:$' "$work/large.yaml" || fail "a large configuration is not mounted"
 ok "a large configuration comes from the ConfigMap"
+printf 'config: {routes: [{name: all, upstream: payments, match: {path_prefix: /%01048576d}}]}\n' 0 >"$work/too-large.yaml"
+refuses "bytes, and a ConfigMap holds less than 1 MiB" --values "$work/too-large.yaml"
 
 grep -q topologySpreadConstraints "$work/default.yaml" && fail "the default switches Kubernetes' own spreading off"
 [[ $(render --set 'topologySpread={kubernetes.io/hostname}') == *$'- topologyKey: kubernetes.io/hostname\n'* ]] ||

@@ -220,7 +220,38 @@ fn a_file_that_cannot_be_read_is_an_error() {
 #[test]
 fn an_endless_file_is_refused() {
     let Report { passes, messages, .. } = check(&folder(), "/dev/zero");
-    assert!(!passes && messages.contains("over 1 MiB"), "{messages}");
+    assert!(!passes && messages.contains("is over the limit of 16 MiB"), "{messages}");
+}
+
+#[test]
+fn a_file_above_the_limit_is_refused_with_its_size_and_the_limit() {
+    let Report { passes, messages, .. } = check_text(&"#".repeat((16 << 20) + 1));
+    let start = "x.yaml: file: has 16777217 bytes, and the limit is 16 MiB, or 16777216 bytes; ";
+    assert!(!passes && messages.starts_with(start), "{messages}");
+}
+
+#[test]
+#[ignore = "is slow: run tests/run.sh"]
+fn the_most_routes_fit_as_init_writes_them_with_their_comments() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags = "init --recipe order --upstream http://127.0.0.1:9000 --path /checkout \
+                 --caller X-Api-Key --order /order --amount /amount --decline 402,/status=declined";
+    let mut init = Command::new(env!("CARGO_BIN_EXE_oncegate"));
+    let output = init.args(flags.split(' ')).current_dir(&folder).env_clear().output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+
+    let file = folder.path().join("oncegate.yaml");
+    let text = fs::read_to_string(&file).unwrap();
+    let (head, routes) = text.split_once("\nroutes:\n").unwrap();
+    let (route, others) = routes.split_at(routes.find("  # All other requests").unwrap());
+    let routes: String =
+        (0..5000).map(|number| route.replace("checkout", &format!("checkout-{number}"))).collect();
+    // A segment with digits looks like an id.
+    let head = head.replace("allow: [", "allow: [path-id, ");
+    fs::write(&file, format!("{head}\nroutes:\n{routes}{others}")).unwrap();
+
+    let Report { passes, messages, .. } = check(folder.path(), "oncegate.yaml");
+    assert!(passes, "{messages}");
 }
 
 #[test]

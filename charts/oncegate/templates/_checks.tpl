@@ -258,6 +258,11 @@
   {{- end -}}
 {{- end -}}
 
+{{- $bytes := include "oncegate.config" . | len -}}
+{{- if ge $bytes 1048576 -}}
+  {{- $wrong = append $wrong (printf "config: has %d bytes, and a ConfigMap holds less than 1 MiB; join routes under a common `path_prefix`, or split the gateway" $bytes) -}}
+{{- end -}}
+
 {{- if $wrong -}}
 {{- prepend $wrong "these values cannot work:" | join "\n  " | fail -}}
 {{- end -}}

@@ -24,6 +24,12 @@ fn in_zookeeper(text: &str) -> String {
 }
 
 #[test]
+fn a_text_that_is_too_large_for_a_file_is_refused_before_init_writes_it() {
+    let errors = errors(&"#".repeat((16 << 20) + 1));
+    assert!(errors.contains("has 16777217 bytes, and the limit is 16 MiB"), "{errors}");
+}
+
+#[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn too_many_protected_routes_are_refused() {
     let errors = errors(&with_more_routes(5000, ""));

@@ -66,7 +66,7 @@ pub(crate) fn configuration(
     text += OTHERS;
     text.extend(verifier.map(FirstVerifier::text));
     if text.len() as u64 > MAX_FILE {
-        return Err(OpenApiError::TooLarge("are over 1 MiB"));
+        return Err(OpenApiError::TooLarge("are over 16 MiB"));
     }
     Ok(text)
 }

@@ -16,6 +16,9 @@ Durations are numbers with a unit: `ms`, `s`, `m`, `h`, `d` or `w`. Sizes use `B
 [secrets](yaml-syntax.md#files-and-variables) stay out of the configuration. You can also write
 [other forms](yaml-syntax.md), like `1h30m`, `10MB` or anchors.
 
+A file can have up to 16 MiB. Each protected route needs about 80 kB of memory, and twice that during a reload. A shared ledger
+holds the key rules of about 3,000 routes, and `oncegate check` says if yours don't fit. With Helm, `config` must be under 1 MiB.
+
 `oncegate schema` prints the same list as a JSON Schema. Save it as `oncegate.schema.json`, and write
 this line at the top of your file. Editors with a YAML language server then complete and check it:
 
