@@ -9,14 +9,15 @@
 //! | `list.rs`, `ranked.rs`, `search.rs` | List and search the keys. |
 //! | `admin.rs` | Runs `ledger init`, `accept-loss` and `rebind`, which need no session. |
 //! | `examine.rs` | Checks the ledger for `doctor`. |
-//! | `transfer.rs` | Exports and imports the ledger for a move. |
+//! | `transfer.rs`, `patience.rs` | Export and import the ledger for a move. |
 
 pub(crate) mod admin;
 mod decide;
 mod erase;
 pub(crate) mod examine;
 mod list;
-pub(crate) mod ranked;
+pub(crate) mod patience;
+mod ranked;
 mod search;
 mod transfer;
 

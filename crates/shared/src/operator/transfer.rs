@@ -15,7 +15,10 @@ use oncegate_ledger::{
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use super::admin::Admin;
+use super::{
+    admin::Admin,
+    patience::{Patience, new_server, next_page},
+};
 use crate::{
     rules::{self, MAX_PAUSE},
     settings::{MAX_STORED_BODY, Settings},
@@ -88,7 +91,9 @@ impl Transfer for Settings {
             importer.apply(Vec::new()).await?;
             for kind in [KEYS, NOTES, COUNTS] {
                 let mut pages = Pages::of_names(rows::all(kind));
-                while let Some(page) = pages.next(&mut importer.admin.connection).await? {
+                while let Some(page) =
+                    next_page(&mut importer.admin.connection, &importer.contact, &mut pages).await?
+                {
                     let deletes = page.into_iter().map(|(name, row)| Change {
                         name,
                         expect: Expect::of(Some(&row)),
@@ -123,8 +128,9 @@ async fn change_phase(
     Ok(())
 }
 
-fn new_server() -> BoxError {
-    "the store's server has restarted or failed over; repeat the command".into()
+/// Whether a change was not applied only because its row already is as the change wants it.
+fn is_in_place(change: &Change, found: Option<&Row>) -> bool {
+    found.map(|row| &row.value) == change.put.as_ref().map(|(_, value)| value)
 }
 
 // === impl Exporter ===
@@ -147,7 +153,14 @@ impl Exporter {
         let mut unknown: Vec<_> =
             keys.iter_mut().filter(|key| token_of_unknown(key).is_some()).collect();
         let names: Vec<_> = unknown.iter().map(|key| rows::note_name(&key.id)).collect();
-        for (key, note) in unknown.iter_mut().zip(self.admin.connection.read(&names).await?) {
+        let (connection, mut patience) = (&mut self.admin.connection, Patience::default());
+        let notes = loop {
+            match connection.read(&names).await {
+                Ok(notes) => break notes,
+                Err(error) => patience.reconnect(connection, &self.contact, error).await?,
+            }
+        };
+        for (key, note) in unknown.iter_mut().zip(notes) {
             key.note = note
                 .zip(token_of_unknown(key))
                 .and_then(|(it, token)| decode_note(&it.value, token));
@@ -166,10 +179,11 @@ fn token_of_unknown(key: &Key) -> Option<FencingToken> {
 impl Source for Exporter {
     fn next(&mut self) -> BoxFuture<'_, Result<Option<Vec<Item>>, BoxError>> {
         Box::pin(async {
-            if let Some(page) = self.keys.next(&mut self.admin.connection).await? {
+            let connection = &mut self.admin.connection;
+            if let Some(page) = next_page(connection, &self.contact, &mut self.keys).await? {
                 return self.items(page).await.map(Some);
             }
-            let Some(page) = self.counts.next(&mut self.admin.connection).await? else {
+            let Some(page) = next_page(connection, &self.contact, &mut self.counts).await? else {
                 return Ok(None);
             };
             let counts = page.iter().filter_map(|(name, row)| {
@@ -188,7 +202,14 @@ impl Source for Exporter {
         Box::pin(async {
             let (connection, head) = (&mut self.admin.connection, &self.contact.head);
             // The write proves the head, and shows the highest version.
-            if let Some(version) = connection.write_head(&self.contact, head).await? {
+            let mut patience = Patience::default();
+            let written = loop {
+                match connection.write_head(&self.contact, head).await {
+                    Ok(written) => break written,
+                    Err(error) => patience.reconnect(connection, &self.contact, error).await?,
+                }
+            };
+            if let Some(version) = written {
                 return Ok(FencingToken::new(head.token_base + version));
             }
             let found = connection.contact().await?;
@@ -229,28 +250,50 @@ impl Importer {
 
     /// The first batch replaces the row of any earlier import, which can then write no more.
     async fn apply(&mut self, mut changes: Vec<Change>) -> Result<(), BoxError> {
+        // The values that the batches without a reply may have given our row.
+        let (mut in_doubt, mut patience) = (Vec::new(), Patience::default());
         for _ in 0..MAX_TRIES {
             let row = Bytes::copy_from_slice(random_id().as_bytes());
             let mut batch = self.contact.batch(changes);
             batch.has_new_keys = batch.changes.iter().any(|change| change.expect == Expect::Absent);
             batch.guards.extend(self.row.clone().map(|row| (IMPORTER, Some(row))));
             batch.changes.push(rows::overwrite(IMPORTER, Some(row.clone())));
-            let applied = self.admin.connection.apply(&batch).await?;
+            let applied = self.admin.connection.apply(&batch).await;
             changes = batch.changes;
             changes.pop();
+            let applied = match applied {
+                Ok(applied) => applied,
+                Err(error) => {
+                    in_doubt.push(row);
+                    patience.reconnect(&mut self.admin.connection, &self.contact, error).await?;
+                    continue;
+                }
+            };
             match applied {
                 Applied::Refused { server, .. } if server != batch.server => {
                     return Err(new_server());
                 }
                 Applied::Refused { guards, .. } => {
-                    if !guards.iter().eq(batch.guards.iter().map(|(_, value)| value)) {
+                    // Such a batch was guarded by our row, so no other import has come in between. It may have
+                    // left out changes whose rows were busy, so all are sent again.
+                    let found = guards.get(1).cloned().flatten();
+                    if found != self.row && found.as_ref().is_some_and(|row| in_doubt.contains(row))
+                    {
+                        self.row = found;
+                    } else if !guards.iter().eq(batch.guards.iter().map(|(_, value)| value)) {
                         return Err(Refusal::Superseded.into());
                     }
                 }
                 Applied::Yes(outcomes) if outcomes.last() == Some(&ChangeResult::Busy) => {}
                 Applied::Yes(outcomes) => {
                     self.row = Some(row);
-                    if outcomes.iter().any(|outcome| matches!(outcome, ChangeResult::Found(_))) {
+                    let is_twice = |(change, outcome): (&Change, &ChangeResult)| match outcome {
+                        ChangeResult::Found(row) => {
+                            in_doubt.is_empty() || !is_in_place(change, row.as_ref())
+                        }
+                        ChangeResult::Done(_) | ChangeResult::Busy => false,
+                    };
+                    if changes.iter().zip(&outcomes).any(is_twice) {
                         return Err("the export has an item twice; export it again".into());
                     }
                     let mut outcomes = outcomes.iter();
@@ -306,14 +349,31 @@ impl Target for Importer {
         Box::pin(async move {
             let text = (!opening.rules.is_empty()).then(|| opening.rules.into());
             self.apply(vec![rows::overwrite(RULES, text)]).await?;
+            let (connection, mut patience) = (&mut self.admin.connection, Patience::default());
+            let status = loop {
+                match connection.status().await {
+                    Ok(status) => break status,
+                    Err(error) => patience.reconnect(connection, &self.contact, error).await?,
+                }
+            };
             let head = Head {
                 phase: Phase::Open { source: Some(opening.source) },
                 server: self.contact.server.clone(),
-                lineage: self.admin.connection.status().await?.lineage,
+                lineage: status.lineage,
                 token_base: self.contact.head.token_base.max(opening.token.get()),
                 ..self.contact.head.clone()
             };
-            self.apply(vec![rows::overwrite(HEAD, Some(head.encode()))]).await
+            let opened = self.apply(vec![rows::overwrite(HEAD, Some(head.encode()))]).await;
+            // If the reply was lost, the next try was refused because of our own head. Only a whole import of
+            // this source opens the ledger.
+            if opened
+                .as_ref()
+                .is_err_and(|error| error.downcast_ref() == Some(&Refusal::Superseded))
+                && self.admin.connection.contact().await?.head.phase == head.phase
+            {
+                return Ok(());
+            }
+            opened
         })
     }
 }

@@ -42,6 +42,12 @@ pub(super) struct Plan {
     pub(super) sizes: Vec<usize>,
     /// Whether the reply to the next batch that ends a session is lost.
     pub(super) loses_end: bool,
+    /// Whether each batch that changes a row gets an error.
+    pub(super) refuses_writes: bool,
+    /// How many calls this gateway has made.
+    pub(super) calls: usize,
+    /// How many calls still get their reply, before the reply to one is lost.
+    pub(super) replies_until_loss: Option<usize>,
     /// The id of a server whose standby gets nothing.
     pub(super) lagging: Option<String>,
     /// How long the first server hangs before it applies the next batch that writes a key.
@@ -136,6 +142,13 @@ impl Link {
         true
     }
 
+    fn loses_reply(&self) -> bool {
+        let mut plan = self.plan();
+        let Some(left) = plan.replies_until_loss else { return false };
+        plan.replies_until_loss = left.checked_sub(1);
+        left == 0
+    }
+
     fn fault(&self, batch: &Batch) -> Option<Fault> {
         let keys = batch.changes.iter().filter(|change| change.name.starts_with(b"k")).count();
         let mut plan = self.plan();
@@ -201,6 +214,7 @@ impl Driver for Link {
 
 impl Session {
     async fn call<T>(&mut self, call: impl FnOnce(&mut Server) -> T) -> Result<T, StoreError> {
+        self.link.plan().calls += 1;
         let count = self.link.cluster.servers().len();
         if !std::mem::replace(&mut self.is_open, true) {
             self.server = self.link.plan().name.unwrap_or(self.server);
@@ -219,7 +233,7 @@ impl Session {
                 Some(call(&mut servers[self.server]))
             }
         };
-        let Some(result) = result else {
+        let Some(result) = result.filter(|_| !self.link.loses_reply()) else {
             self.leave();
             return Err(broken());
         };
@@ -234,6 +248,10 @@ impl Store for Session {
         Box::pin(async move {
             if self.link.stalls(batch) {
                 return Err(broken());
+            }
+            if self.link.plan().refuses_writes && !batch.changes.is_empty() {
+                let refusal = StoreError::Unavailable("the server takes no writes".to_owned());
+                return self.call(|_| Err(refusal)).await?;
             }
             let (fault, disk) = (self.link.fault(batch), self.link.plan().disk);
             if !disk.is_zero() {
