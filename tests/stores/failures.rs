@@ -1,6 +1,6 @@
 //! Failures that lose no writes: of the network, of the store and of gateways.
 
-use oncegate_testing::{Config, Upstream, answer, eventually, post};
+use oncegate_testing::{Config, Step, Upstream, answer, eventually, post};
 use rustix::process::Signal;
 use tokio::join;
 
@@ -12,6 +12,7 @@ on_each_store!(
     a_lost_reply_or_a_late_batch_changes_no_answer,
     a_lapsed_lease_frees_an_unsent_key_and_leaves_a_sent_one_unknown_unless_it_settles,
     nothing_is_sent_while_the_store_is_down_and_an_answer_is_stored_later,
+    a_releasing_response_at_the_start_of_a_long_outage_invites_a_retry_that_pays_once,
     a_restart_or_a_failover_that_loses_nothing_only_delays_the_answer,
     gateways_with_init_serve_again_unaided_after_everything_was_killed,
     a_full_store_refuses_new_keys_and_replays_the_others,
@@ -155,6 +156,31 @@ async fn nothing_is_sent_while_the_store_is_down_and_an_answer_is_stored_later(k
         assert_eq!(pay(&other, &new).await, pay(&gateway, &new).await);
         assert_eq!(upstream.count(), count + 2);
     }
+}
+
+async fn a_releasing_response_at_the_start_of_a_long_outage_invites_a_retry_that_pays_once(
+    kind: Kind,
+) {
+    let (store, upstream) = (Store::single(kind).await, upstream());
+    let plan = Plan::initialized(&store, upstream.address).await;
+    let gateway = plan.short_session().timeout(3).start().await;
+    upstream.now(|_| [vec![Step::Wait], answer("429 Slow Down", "", "")].concat());
+    let mut client = gateway.send(&post("k")).await;
+    upstream.received(1).await;
+
+    store.run("pause all").await;
+    upstream.go();
+
+    let refused = client.answer().await;
+    assert_eq!(refused.json()["retry_same_key"], true, "{refused:?}");
+    is_error(&refused, 503, "answer-not-stored");
+    // The lease has lapsed by now. This request waits for `ledger.timeout`, so the outage outlasts the session.
+    is_error(&gateway.ask(&post("k")).await, 503, "ledger-unavailable");
+
+    upstream.now(receipt);
+    store.run("heal").await;
+    assert_eq!(pay(&gateway, "k").await, pay(&gateway, "k").await);
+    assert_eq!(upstream.executions("k"), 2, "the refusal and one payment");
 }
 
 async fn a_restart_or_a_failover_that_loses_nothing_only_delays_the_answer(kind: Kind) {
