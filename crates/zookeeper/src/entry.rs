@@ -9,6 +9,7 @@ use super::{
     core::Core,
     records,
     session::{Session, client::Snapshot, request_error::RequestError},
+    throttled::unthrottled,
 };
 
 /// Reads a key; `None` if it is absent.
@@ -40,7 +41,8 @@ pub(super) async fn read(
     let paths = core.layout.key(&key);
     let until = Instant::now() + core.settings.timeout;
     while Instant::now() < until {
-        let snapshot = session.client.read_snapshot(&paths.record, &paths.node).await;
+        let snapshot =
+            unthrottled(|| session.client.read_snapshot(&paths.record, &paths.node)).await;
         let snapshot = snapshot.map_err(|error| unavailable(&error))?;
         let Some(Snapshot { children, record }) = snapshot else { continue };
         let Some(node) = record else { return Ok(None) };

@@ -50,6 +50,26 @@ async fn a_throttled_hint_is_repeated() {
     assert_eq!(gateway.unsettled().await.unwrap(), [request(1).key]);
 }
 
+/// A busy server refuses a part of each burst of requests, so a list that began again would never end.
+#[tokio::test(start_paused = true)]
+async fn unknown_keys_are_listed_although_some_reads_are_throttled() {
+    let rig = Rig::start();
+    let mut seen = 0_usize;
+    let _throttling = rig.servers.trap_each(0, Mishap::Refuse(Error::Throttled), move |request| {
+        let counts = request.has(Verb::Get, "/unknown/");
+        seen += usize::from(counts);
+        counts && seen % 2 == 1
+    });
+    let gateway = open(rig.settings(0)).await;
+    for key in 1..=5 {
+        let hold = executing(&(Arc::clone(&gateway) as _), request(key)).await;
+        hold.abandon(Cause::TimedOut).await.unwrap();
+    }
+
+    let query = Query { state: Some(KeyState::Unknown), limit: 9, ..Query::default() };
+    assert_eq!(gateway.list(query).await.unwrap().entries.len(), 5);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_hint_that_was_refused_for_good_is_added_by_the_next_sweep() {
     let rig = Rig::start();

@@ -1,0 +1,31 @@
+//! Repeats a request that a busy server has refused.
+//!
+//! Such a server refuses a part of each burst of requests. Work that needs all replies of a burst would never
+//! succeed if it began again after each refusal.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::{pause::Pauses, session::request_error::RequestError};
+
+/// How long a request is repeated.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The first and the longest pause between two tries.
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
+
+/// Repeats `request` while it is throttled. That is always safe, because a throttled request changes nothing.
+pub(crate) async fn unthrottled<T, F>(mut request: impl FnMut() -> F) -> Result<T, RequestError>
+where
+    F: Future<Output = Result<T, RequestError>>,
+{
+    let (until, mut pauses) = (Instant::now() + PATIENCE, Pauses::new(FIRST_PAUSE, MAX_PAUSE));
+    loop {
+        match request().await {
+            Err(error) if error.is_throttled() && Instant::now() < until => pauses.wait().await,
+            reply => return reply,
+        }
+    }
+}
