@@ -4,6 +4,7 @@ mod ends;
 mod pauses;
 mod reacquire;
 mod record_store;
+mod refusals;
 mod undo;
 
 use std::{future::pending, sync::Arc, time::Duration};
