@@ -51,6 +51,7 @@ mod shutdown;
 mod start;
 mod strays;
 mod switch;
+mod throttling;
 mod tls;
 mod tooling;
 mod versions;
