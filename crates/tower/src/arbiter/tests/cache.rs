@@ -2,11 +2,12 @@
 
 use oncegate_core::domain::{AttemptId, FencingToken, Fingerprint, KeyId, Record};
 use oncegate_ledger::{
-    Ledger, Operator,
+    Begun, BoxFuture, End, EndError, Ended, Held, Hold, Ledger, Operator,
     codec::{Codec, Stored},
 };
 
 use super::{
+    scripted::first_intent,
     tampered::{Quirks, gateway, keyed, paid, send},
     *,
 };
@@ -165,6 +166,53 @@ async fn a_response_that_is_erased_while_a_retry_reads_it_is_not_replayed_to_the
 
     let Verdict::Replay { record, .. } = retry else { panic!("{retry:?}") };
     assert!(record.response.is_tombstone(), "{record:?}");
+}
+
+/// Stores its response at once, and says so only after [`WAIT`].
+struct SlowToReply(Hold);
+
+impl Held for SlowToReply {
+    fn end(self: Box<Self>, end: End) -> BoxFuture<'static, Result<Ended, EndError>> {
+        let End::Commit(response) = end else { panic!("{end:?}") };
+        Box::pin(async move {
+            let ended = self.0.commit(response).await;
+            sleep(WAIT).await;
+            ended
+        })
+    }
+
+    fn lost(&self) -> BoxFuture<'static, ()> {
+        self.0.lost()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_is_erased_before_its_commit_is_acknowledged_is_not_replayed() {
+    let world = World::new().with_begin(|ledger, ids| {
+        Box::pin(async move {
+            let intent = first_intent(ids.current.clone());
+            let (side, begun) = ledger.begin_either(ids).await?;
+            let Begun::Owner(hold) = begun else { return Ok((side, begun)) };
+            let gate = hold.gate().clone();
+            Ok((side, Begun::Owner(Hold::new(&intent, gate, Box::new(SlowToReply(hold))))))
+        })
+    });
+    let stored = StoredLimits::default();
+    world.arbiter.resize(Limits { max_waiters_per_key: 1, replay_cache: 1 << 20, stored });
+    let key = keyed(&world, "k").key;
+    let erase = async {
+        sleep(WAIT / 2).await;
+        world.ledger.erase(key).await.unwrap();
+        // This lets the cache notice the erasure before the response reaches it.
+        assert_eq!(world.arbiter.cached_bytes(), 0);
+    };
+    tokio::join!(world.request("a"), erase);
+
+    let retry = world.request("a").await;
+
+    let Verdict::Replay { record, .. } = retry else { panic!("{retry:?}") };
+    assert!(record.response.is_tombstone(), "{record:?}");
+    assert_eq!(world.executions(), 1);
 }
 
 #[tokio::test(start_paused = true)]
