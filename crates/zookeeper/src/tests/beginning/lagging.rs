@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use oncegate_core::domain::{StoredBody, StoredResponse};
+use oncegate_core::domain::{AttemptId, StoredBody, StoredResponse};
 use oncegate_ledger::{
     Amendment, Ledger, Operator as _,
     suite::{
@@ -15,8 +15,9 @@ use tokio::time::sleep;
 use super::{at_own_server, losing_sessions};
 use crate::{
     ZooKeeper,
+    attempt::lock::{self, Lock, Search},
     memory::Fault,
-    tests::rig::{Rig, open},
+    tests::rig::{Rig, open, paths},
 };
 
 const LAG: Duration = Duration::from_millis(300);
@@ -96,4 +97,29 @@ async fn a_response_without_its_body_is_not_replayed_just_after_its_key_was_rele
     let retry = gateways.behind.begin(request(1)).await.unwrap();
 
     owner(retry);
+}
+
+/// The gateway asks this to find a payment under its other id, and runs it again if there is none.
+#[tokio::test(start_paused = true)]
+async fn a_key_that_has_just_run_is_found_by_a_look_up() {
+    let gateways = Gateways::start().await;
+    gateways.fall_behind().await;
+    executing(&gateways.current, request(1)).await.commit(answer("paid")).await.unwrap();
+
+    assert!(gateways.behind.may_have(request(1).key).await.unwrap());
+}
+
+/// After a lost reply, a request runs if this search finds its lock.
+#[tokio::test(start_paused = true)]
+async fn a_lock_that_has_just_ended_with_its_session_is_not_found() {
+    let gateways = Gateways::start().await;
+    left_unknown(&gateways.current, 1).await;
+    let session = gateways.behind.core.sessions.any().expect("a session");
+    let ours = Lock::enqueue(&session, &paths(1), AttemptId::random(), b"").await.unwrap();
+    gateways.fall_behind().await;
+    gateways.rig.servers.expire(0);
+
+    let search = lock::find(&ours.guard, &paths(1)).await;
+
+    assert_eq!(search, Search::SessionLost);
 }
