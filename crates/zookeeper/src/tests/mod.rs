@@ -29,6 +29,7 @@ mod retention;
 pub(crate) mod rig;
 mod sessions;
 mod stray_locks;
+mod sweep_races;
 mod sweeper;
 mod values;
 mod waiters;
