@@ -1,5 +1,6 @@
 //! What becomes of an attempt that loses its lease, its lock or its session, on servers in memory.
 
+mod decisions;
 mod ends;
 mod pauses;
 mod reacquire;
