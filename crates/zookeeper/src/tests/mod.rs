@@ -20,6 +20,7 @@ mod imports;
 mod lists;
 mod lost_ends;
 mod moved;
+mod movers;
 mod outages;
 mod queue;
 mod records;

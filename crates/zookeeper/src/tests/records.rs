@@ -63,21 +63,21 @@ impl Gateway {
     }
 
     /// Copies the records that have no copy.
-    async fn copy(&mut self) {
+    pub(super) async fn copy(&mut self) {
         let session = self.session();
         let records = self.ledger.core.records.as_ref().expect("a record store");
         self.mover.copy(&self.ledger.core, records, &session).await.expect("the store works");
     }
 
     /// Deletes copied records from ZooKeeper.
-    async fn leave(&mut self) {
+    pub(super) async fn leave(&mut self) {
         let session = self.session();
         let records = self.ledger.core.records.as_ref().expect("a record store");
         self.mover.leave(records, &session).await.expect("the store works");
     }
 
     /// Whether ZooKeeper has a record of this key.
-    async fn has_record(&self, key: u8) -> bool {
+    pub(super) async fn has_record(&self, key: u8) -> bool {
         let path = self.ledger.core.layout.key(&request(key).key).record;
         self.session().client.exists(&path).await.unwrap().is_some()
     }
