@@ -9,6 +9,7 @@ mod drift;
 mod examined;
 mod faults;
 mod full;
+mod freed;
 mod handover;
 mod harness;
 mod leftovers;
