@@ -44,6 +44,22 @@ async fn a_call_is_aborted_a_second_before_another_gateway_can_have_its_key() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_reply_does_not_make_a_lease_outlast_its_session() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    // The other gateway sees the batch, and begins to count its timeout, long before the reply arrives.
+    one.link.plan().faults = vec![Some(Fault::SlowReply(Duration::from_millis(3900)))];
+    let hold = owner(begin(&one.ledger, request(1)).await);
+    one.cut();
+    assert!(hold.gate().is_leased());
+
+    let taking = Begin { wait_until: patient(1).wait_until, ..takeover(1, 2) };
+    let _taken = executing(&other.ledger, taking).await;
+
+    assert!(hold.gate().open().is_err(), "both gateways can call the API");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_gate_stays_closed_although_its_session_has_survived() {
     let world = World::new().await;
     let gateway = world.gateway().await;
