@@ -8,17 +8,21 @@ use std::{
     time::Duration,
 };
 
+use oncegate_core::domain::{Annex, Cause, ReplacedKey};
 use oncegate_ledger::{
-    Begun, EndError, Ledger, LedgerError,
+    Begin, Begun, EndError, Ledger, LedgerError,
     suite::{
         caller_limit::{refuses_only_new_keys, takes_new_keys},
-        requests::{answer, begin, completed, executing, owner, patient, request, unknown},
+        requests::{
+            answer, begin, completed, executing, owner, patient, request, takeover, unknown,
+        },
     },
 };
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
+use uuid::Uuid;
 
 use super::{
     harness::{SECOND, SESSION_TIMEOUT, World},
@@ -206,4 +210,33 @@ async fn an_end_that_keeps_failing_is_sent_at_most_four_times_a_second() {
 
     let sent = gateway.link.plan().sizes.len() as u64;
     assert!(sent <= 4 * SESSION_TIMEOUT.as_secs() + 6, "{sent}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resend_that_the_api_declines_frees_its_key_although_a_batch_is_lost() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let replaced = Some(ReplacedKey { uuid: Uuid::new_v4(), attempts: 1 });
+    let attempt =
+        || Begin { annex: Annex { replaced, ..Annex::default() }.shared(), ..takeover(1, 2) };
+    executing(&gateway.ledger, attempt()).await.abandon(Cause::TimedOut).await.unwrap();
+    let resend = executing(&gateway.ledger, attempt()).await;
+    gateway.link.plan().faults = vec![Some(Fault::LostRequest)];
+
+    assert!(resend.replacement().unwrap().decline());
+    resend.release().await.unwrap();
+
+    assert_eq!(owner(begin(&gateway.ledger, request(1)).await).attempt(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_intent_that_arrives_after_its_request_is_over_blocks_no_key() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    gateway.link.plan().faults = vec![Some(Fault::Late(3 * SECOND))];
+    owner(begin(&gateway.ledger, request(1)).await).release().await.unwrap();
+
+    sleep(5 * SECOND).await;
+
+    owner(begin(&gateway.ledger, request(1)).await);
 }

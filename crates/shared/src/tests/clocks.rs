@@ -9,7 +9,10 @@ use oncegate_ledger::{
 };
 use tokio::time::sleep;
 
-use super::harness::{Gateway, SECOND, START, World};
+use super::{
+    harness::{Gateway, SECOND, START, World},
+    memory::Fault,
+};
 use crate::store::rows::KEYS;
 
 const MINUTE: Duration = Duration::from_mins(1);
@@ -116,4 +119,29 @@ async fn watched_requests_are_remembered_for_their_retention_and_counted_by_gate
     }
     assert_eq!(gateway.shared.watched(1).await.unwrap(), [counts.clone(), counts]);
     assert_eq!(gateway.shared.watched(2).await.unwrap().len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sweeper_leaves_a_key_that_has_run_again_since_its_scan() {
+    let world = World::new().await;
+    let (one, two) = tokio::join!(world.gateway(), world.gateway());
+    executing(&one.ledger, brief(1)).await.abandon(Cause::TimedOut).await.unwrap();
+    sleep(2 * SECOND).await;
+    let is_first = one.shared.core.seen().is_sweeper;
+    let (sweeper, payer) = if is_first { (one, two) } else { (two, one) };
+    for gateway in [&sweeper, &payer] {
+        gateway.shared.core.time.skip(10 * MINUTE);
+    }
+    // The scan finds the expired key. Then the sweeper's read of that key is held up.
+    sweeper.link.plan().faults = vec![Some(Fault::Busy); 200];
+    while sweeper.link.plan().faults.len() == 200 {
+        assert!(world.clock.wall() < START.after(MINUTE), "the sweeper never reads the key");
+        sleep(SECOND / 10).await;
+    }
+
+    let paid = payer.pay(1).await;
+
+    assert!(!sweeper.link.plan().faults.is_empty());
+    sleep(2 * SECOND).await;
+    assert_eq!(payer.replay(1).await, paid);
 }

@@ -9,7 +9,7 @@ use oncegate_ledger::{
 use tokio::time::{Instant, sleep};
 
 use super::harness::{SECOND, SESSION_TIMEOUT, World};
-use crate::{AfterRestart, ROLL_CALL, accept_loss, init};
+use crate::{AfterRestart, ROLL_CALL, accept_loss, init, store::rows};
 
 #[tokio::test(start_paused = true)]
 async fn a_failover_that_loses_nothing_delays_the_answer_by_a_roll_call() {
@@ -245,4 +245,94 @@ async fn a_gateway_passes_over_a_host_that_hangs() {
 
     sleep(SESSION_TIMEOUT).await;
     gateway.pay(1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_attempt_leaves_the_key_of_a_later_one_that_has_got_its_version() {
+    for takes_key_back in [false, true] {
+        let world = World::without_write_back().await;
+        let away = world.gateway().await;
+        let standby = world.cluster.backup();
+        let lost = owner(begin(&away.ledger, request(1)).await);
+        let name = rows::key_name(&request(1).key);
+        let lost_row = world.cluster.backup().rows[&name].clone();
+        away.cut();
+        world.cluster.fail_over_to(standby);
+        accept_loss(&world.settings(), "test").await.unwrap();
+        let other = world.gateway().await;
+        other.ready().await;
+        let running = executing(&other.ledger, request(1)).await;
+        // The new server counts from an earlier version, so this can happen by chance.
+        world.cluster.servers()[0].rows.entry(name).and_modify(|row| {
+            (row.version, row.rank) = (lost_row.version, lost_row.rank);
+        });
+        away.heal();
+        sleep(2 * SECOND).await;
+
+        if takes_key_back {
+            assert_eq!(lost.reacquire().await.unwrap_err(), EndError::LockLost);
+        } else {
+            lost.release().await.unwrap();
+        }
+
+        assert!(matches!(begin(&away.ledger, request(1)).await, Begun::InProgress));
+        running.commit(answer("receipt")).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_intent_closes_its_gate_before_its_lease_is_over() {
+    let world = World::without_write_back().await;
+    let gateway = world.gateway().await;
+    let standby = world.cluster.backup();
+    let unsent = owner(begin(&gateway.ledger, request(1)).await);
+
+    world.cluster.fail_over_to(standby);
+    sleep(2 * SECOND).await;
+
+    assert!(unsent.gate().open().is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_write_back_lost_heartbeats_stop_the_ledger_for_the_keys_of_others() {
+    let world = World::without_write_back().await;
+    let idle = world.gateway().await;
+    let standby = world.cluster.backup();
+    let dead = world.gateway().await;
+    dead.pay(1).await;
+    dead.shared.stop();
+    sleep(2 * SECOND).await;
+
+    world.cluster.fail_over_to(standby);
+
+    idle.never_runs(1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_a_lineage_is_not_taken_to_have_only_restarted() {
+    let world = World::empty();
+    world.cluster.servers()[0].status.lineage = None;
+    init(&world.settings(), false).await.unwrap();
+    let dead = world.gateway().await;
+    let mut cut_off = world.cluster.backup();
+    dead.pay(1).await;
+    dead.shared.stop();
+
+    cut_off.restart();
+    world.cluster.servers()[0] = cut_off;
+
+    world.gateway().await.never_runs(1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn tokens_after_a_write_back_exceed_the_lost_ones() {
+    let world = World::new().await;
+    let gateway = world.gateway().await;
+    let standby = world.cluster.backup();
+    world.cluster.servers()[0].version += 1_000_000;
+    let paid = gateway.pay(1).await;
+
+    world.cluster.fail_over_to(standby);
+
+    assert!(gateway.pay(2).await.token > paid.token);
 }

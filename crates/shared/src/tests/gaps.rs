@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::Clock;
-use oncegate_ledger::suite::requests::{begin, owner, request, unknown};
+use oncegate_ledger::suite::requests::{begin, executing, owner, request, unknown};
 use tokio::{join, time::sleep};
 use uuid::Uuid;
 
@@ -243,4 +243,41 @@ async fn a_step_of_the_wall_clock_does_not_make_a_gap_too_long_for_trust() {
     world.cluster.fail_over_to(standby);
 
     assert_eq!(gateway.replay(1).await, paid);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_that_takes_its_key_back_does_not_free_what_a_late_gateway_may_have_run() {
+    let world = World::new().await;
+    let (late, other) = join!(trusting(&world), trusting(&world));
+    let standby = world.cluster.backup();
+    late.give_up(1).await;
+    late.cut();
+    world.cluster.fail_over_to(standby);
+    other.ready().await;
+    let hold = executing(&other.ledger, request(1)).await;
+    late.heal();
+    sleep(2 * SECOND).await;
+
+    hold.reacquire().await.unwrap().release().await.unwrap();
+
+    assert!(unknown(begin(&other.ledger, request(1)).await).may_have_run);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopping_gateway_that_finds_too_large_a_gap_still_writes_back_what_it_has() {
+    let world = World { write_back: 4 << 10, ..World::new().await };
+    let stopping = world.gateway_with(|settings, _| settings.options.sessions = 1).await;
+    let standby = world.cluster.backup();
+    for key in 1..20 {
+        stopping.pay(key).await;
+    }
+    let last = stopping.pay(20).await;
+    world.cluster.fail_over_to(standby);
+
+    stopping.ledger.close().await;
+
+    let successor = world.gateway().await;
+    assert!(successor.trouble().contains("had no room"), "{}", successor.trouble());
+    accept_loss(&world.settings(), "test").await.unwrap();
+    assert_eq!(successor.replay(20).await, last);
 }

@@ -263,3 +263,75 @@ async fn a_release_in_a_second_failover_beats_a_restored_key_unless_the_standby_
         assert_eq!(matches!(retry, Begun::Completed(_)), has_release, "{retry:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_late_release_of_an_own_intent_frees_no_key_that_another_late_gateway_may_have_run() {
+    for has_second_attempt in [false, true] {
+        let world = World::new().await;
+        let (caller, releaser, other) =
+            join!(trusting(&world, &[]), trusting(&world, &[]), trusting(&world, &[]));
+        let first_standby = world.cluster.backup();
+        caller.give_up(1).await;
+        caller.cut();
+        world.cluster.fail_over_to(first_standby);
+        releaser.ready().await;
+        sleep(2 * SECOND).await;
+
+        // The key looks new here, but these attempts send nothing.
+        let unsent = owner(begin(&releaser.ledger, request(1)).await);
+        let second_standby = world.cluster.backup();
+        unsent.release().await.unwrap();
+        if has_second_attempt {
+            owner(begin(&releaser.ledger, request(1)).await).release().await.unwrap();
+        }
+        releaser.cut();
+        world.cluster.fail_over_to(second_standby);
+        other.ready().await;
+        for late in [&caller, &releaser] {
+            late.heal();
+            sleep(2 * SECOND).await;
+        }
+
+        assert!(unknown(begin(&other.ledger, request(1)).await).may_have_run);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_has_missed_a_whole_roll_call_is_late_for_the_next_one_too() {
+    let world = World::new().await;
+    let (late, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+    let standby = world.cluster.backup();
+    // The lost attempt gets a higher token than the one that follows it.
+    world.cluster.servers()[0].version += 1_000_000;
+    owner(begin(&late.ledger, request(1)).await).release().await.unwrap();
+    late.cut();
+    world.cluster.fail_over_to(standby);
+    let paid = other.pay(1).await;
+
+    world.cluster.fail_over_to(world.cluster.backup());
+    late.heal();
+
+    assert_eq!(late.replay(1).await.response, paid.response);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_holder_leaves_a_response_that_has_got_the_version_of_its_intent() {
+    let world = World::new().await;
+    let (late, other) = join!(trusting(&world, &[]), trusting(&world, &[]));
+    let standby = world.cluster.backup();
+    let unsent = owner(begin(&late.ledger, request(1)).await);
+    let name = rows::key_name(&request(1).key);
+    let version = world.cluster.backup().rows[&name].version;
+    late.cut();
+    world.cluster.fail_over_to(standby);
+    other.ready().await;
+    // The write-back has no reason to write the response of a second attempt again.
+    other.give_up(1).await;
+    executing(&other.ledger, takeover(1, 2)).await.commit(answer("paid")).await.unwrap();
+    world.cluster.servers()[0].rows.get_mut(&name).unwrap().version = version;
+    late.heal();
+
+    drop(unsent.release().await);
+
+    assert_eq!(late.replay(1).await.response, answer("paid"));
+}

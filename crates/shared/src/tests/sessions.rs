@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_core::domain::{Cause, KeyId};
+use oncegate_core::domain::{Cause, Clock, ClockControl, KeyId};
 use oncegate_ledger::{
     Amendment, Begin, Begun, DecideError, EndError, Ended, EraseError, KeyState, Operator,
     suite::{
@@ -12,14 +12,23 @@ use oncegate_ledger::{
         },
     },
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    harness::{SECOND, SESSION_TIMEOUT, World},
+    harness::{Gateway, SECOND, SESSION_TIMEOUT, World},
     memory::Fault,
 };
+use crate::store::rows::{SESSION_KEPT, SESSIONS};
 
 const KEY: KeyId = KeyId::from_bytes([1; 32]);
+
+/// A gateway whose clocks move only when the test says so, while its timers go on.
+async fn with_manual_clock(world: &World) -> (Gateway, ClockControl) {
+    // Its own clock would never end the first roll call.
+    world.gateway().await.ledger.close().await;
+    let (clock, control) = Clock::manual(world.clock.wall());
+    (world.gateway_with(|settings, _| settings.clock = clock).await, control)
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_call_is_aborted_a_second_before_another_gateway_can_have_its_key() {
@@ -79,9 +88,11 @@ async fn an_outage_of_the_store_ends_no_session() {
     let world = World::new().await;
     let (one, other) = tokio::join!(world.gateway(), world.gateway());
     let _hold = executing(&one.ledger, request(1)).await;
+    // The other gateway must see the last write, or its timeout would only begin after the outage anyway.
+    one.cut();
+    sleep(2 * SECOND).await;
     world.cluster.servers()[0].is_down = true;
     sleep(10 * SESSION_TIMEOUT).await;
-    one.cut();
     world.cluster.servers()[0].is_down = false;
 
     sleep(SESSION_TIMEOUT / 2).await;
@@ -210,4 +221,52 @@ async fn a_slow_store_gives_a_lease_after_a_start_and_after_a_lapse() {
         sleep(SESSION_TIMEOUT).await;
         gateway.heal();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_gets_the_response_of_a_holder_that_stops_between_its_reads() {
+    let world = World::new().await;
+    let (one, other) = tokio::join!(world.gateway(), world.gateway());
+    let hold = executing(&one.ledger, request(1)).await;
+    // The retry reads the intent at once, and asks about its holder only after that has gone.
+    other.link.plan().faults = vec![Some(Fault::SlowReply(3 * SECOND))];
+
+    let (retry, ()) = tokio::join!(begin(&other.ledger, request(1)), async {
+        sleep(SECOND / 10).await;
+        hold.commit(answer("receipt")).await.unwrap();
+        one.ledger.close().await;
+    });
+
+    assert_eq!(completed(retry).response, answer("receipt"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_wakes_from_a_suspension_aborts_its_calls_and_serves_again() {
+    let world = World::new().await;
+    let (gateway, control) = with_manual_clock(&world).await;
+    let hold = owner(begin(&gateway.ledger, request(1)).await);
+
+    // Timers don't count this time, and no batch fails.
+    control.advance(SESSION_TIMEOUT);
+
+    assert!(hold.gate().open().is_err());
+    timeout(SECOND / 2, hold.lost()).await.unwrap();
+    sleep(2 * SECOND).await;
+    assert!(hold.gate().open().is_err());
+    executing(&gateway.ledger, request(3)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_returns_after_its_sessions_were_swept_stops_no_payment() {
+    let world = World::new().await;
+    let (gateway, control) = with_manual_clock(&world).await;
+    gateway.pay(1).await;
+    gateway.cut();
+    control.advance(SESSION_KEPT);
+    world.cluster.servers()[0].rows.retain(|name, _| name[0] != SESSIONS);
+
+    gateway.heal();
+
+    sleep(2 * SECOND).await;
+    gateway.pay(2).await;
 }
