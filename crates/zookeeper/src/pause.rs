@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use oncegate_core::domain::jitter;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-/// The pauses between the tries of one piece of work. Each is at most a quarter of all those before it. So the
-/// work goes on soon after brief trouble, and servers that refuse it for long get few requests.
+/// The pauses between the tries of one piece of work. They grow from `first` to `longest`, and in between each is
+/// at most a quarter of all those before it. So the work goes on soon after brief trouble, and servers that refuse
+/// it for long get few requests.
 #[derive(Debug)]
 pub(crate) struct Pauses {
     first: Duration,
@@ -43,5 +44,27 @@ impl Pauses {
     /// The same, but `end` cuts the pause short.
     pub(crate) async fn wait_unless(&mut self, end: &CancellationToken) {
         end.run_until_cancelled(self.wait()).await;
+    }
+
+    /// Repeats `request` while its error `may_pass`, for up to `patience` after its first failure.
+    pub(crate) async fn repeat<T, E, F>(
+        mut self,
+        patience: Duration,
+        may_pass: impl Fn(&E) -> bool,
+        mut request: impl FnMut() -> F,
+    ) -> Result<T, E>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let mut failed_at = None;
+        loop {
+            match request().await {
+                Err(error)
+                    if may_pass(&error)
+                        && failed_at.get_or_insert_with(Instant::now).elapsed() < patience => {}
+                reply => return reply,
+            }
+            self.wait().await;
+        }
     }
 }

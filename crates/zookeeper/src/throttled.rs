@@ -5,11 +5,9 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use crate::{pause::Pauses, session::request_error::RequestError};
 
-/// How long a request is repeated.
+/// How long a request is repeated after its first refusal.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The first and the longest pause between two tries.
@@ -17,15 +15,9 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Repeats `request` while it is throttled. That is always safe, because a throttled request changes nothing.
-pub(crate) async fn unthrottled<T, F>(mut request: impl FnMut() -> F) -> Result<T, RequestError>
+pub(crate) async fn unthrottled<T, F>(request: impl FnMut() -> F) -> Result<T, RequestError>
 where
     F: Future<Output = Result<T, RequestError>>,
 {
-    let (until, mut pauses) = (Instant::now() + PATIENCE, Pauses::new(FIRST_PAUSE, MAX_PAUSE));
-    loop {
-        match request().await {
-            Err(error) if error.is_throttled() && Instant::now() < until => pauses.wait().await,
-            reply => return reply,
-        }
-    }
+    Pauses::new(FIRST_PAUSE, MAX_PAUSE).repeat(PATIENCE, RequestError::is_throttled, request).await
 }

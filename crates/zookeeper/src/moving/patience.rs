@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use crate::{
     pause::Pauses,
     records::moved::MovedError,
@@ -24,20 +22,11 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 /// Repeats `request` while its failure may pass. It must do no harm if the servers apply it twice.
-pub(super) async fn patiently<T, E: Failure, F>(mut request: impl FnMut() -> F) -> Result<T, E>
+pub(super) async fn patiently<T, E: Failure, F>(request: impl FnMut() -> F) -> Result<T, E>
 where
     F: Future<Output = Result<T, E>>,
 {
-    let (mut pauses, mut failed_at) = (Pauses::new(FIRST_PAUSE, MAX_PAUSE), None);
-    loop {
-        match request().await {
-            Err(error)
-                if error.may_pass()
-                    && failed_at.get_or_insert_with(Instant::now).elapsed() < PATIENCE => {}
-            reply => return reply,
-        }
-        pauses.wait().await;
-    }
+    Pauses::new(FIRST_PAUSE, MAX_PAUSE).repeat(PATIENCE, E::may_pass, request).await
 }
 
 impl Failure for RequestError {
