@@ -16,8 +16,8 @@ mod decide;
 mod erase;
 pub(crate) mod examine;
 mod list;
-pub(crate) mod patience;
-mod ranked;
+mod patience;
+pub(crate) mod ranked;
 mod search;
 mod transfer;
 
