@@ -29,6 +29,7 @@ pub(super) struct Link {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each fault is switched on by itself")]
 pub(super) struct Plan {
     /// Servers that this gateway can't reach.
     pub(super) cut: Vec<usize>,
