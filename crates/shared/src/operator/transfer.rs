@@ -274,8 +274,9 @@ impl Importer {
                     return Err(new_server());
                 }
                 Applied::Refused { guards, .. } => {
-                    // Such a batch was guarded by our row, so no other import has come in between. It may have
-                    // left out changes whose rows were busy, so all are sent again.
+                    // If our row has a value of `in_doubt`, the server has applied a batch whose reply was lost.
+                    // That batch was guarded by our row, so no other import has come in between. It may have left
+                    // out changes whose rows were busy, so all changes are sent again.
                     let found = guards.get(1).cloned().flatten();
                     if found != self.row && found.as_ref().is_some_and(|row| in_doubt.contains(row))
                     {
