@@ -1,6 +1,7 @@
 //! The rules allow the transitions in `docs/internals/protocol.md`, and no others.
 
 mod doubts;
+mod ends;
 mod holds;
 
 use std::{collections::BTreeSet, time::Duration};
