@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// A gateway on each server: the second is promoted, and the first has restarted as a primary.
-async fn on_both_sides(world: &World) -> (Gateway, Gateway) {
+pub(super) async fn on_both_sides(world: &World) -> (Gateway, Gateway) {
     let on_new = world.gateway().await;
     add(world, Server::promote);
     on_new.link.plan().cut = vec![0];
