@@ -14,6 +14,8 @@ pub(crate) struct Pauses {
     first: Duration,
     longest: Duration,
     total: Duration,
+    /// Once this is cancelled, all pauses are as short as the first.
+    closing: Option<CancellationToken>,
 }
 
 const MIN_BACKOFF: Duration = Duration::from_millis(100);
@@ -30,15 +32,28 @@ pub(super) fn backoff(failures: u32) -> Duration {
 
 impl Pauses {
     pub(crate) fn new(first: Duration, longest: Duration) -> Self {
-        Self { first, longest, total: Duration::ZERO }
+        Self { first, longest, total: Duration::ZERO, closing: None }
+    }
+
+    /// For work that a closing ledger waits for. A long pause would delay the stop, or outlast it and leave the
+    /// work undone. So `closing` ends the current pause, and keeps the later ones short.
+    pub(crate) fn short_after(self, closing: &CancellationToken) -> Self {
+        Self { closing: Some(closing.clone()), ..self }
     }
 
     /// Waits for the next pause, of which half is random.
     pub(crate) async fn wait(&mut self) {
-        let max = (self.total / 4).clamp(self.first, self.longest);
+        let is_closing = self.closing.as_ref().is_some_and(CancellationToken::is_cancelled);
+        let longest = if is_closing { self.first } else { self.longest };
+        let max = (self.total / 4).clamp(self.first, longest);
         let pause = max / 2 + jitter(max / 2);
         self.total += pause;
-        sleep(pause).await;
+        match &self.closing {
+            Some(closing) if !is_closing => {
+                closing.run_until_cancelled(sleep(pause)).await;
+            }
+            Some(_) | None => sleep(pause).await,
+        }
     }
 
     /// The same, but `end` cuts the pause short.

@@ -222,9 +222,9 @@ impl Lock {
     pub(crate) async fn leave(self, core: &Core) {
         self.guard.set_lock(false);
         if !is_deleted(&self).await {
+            let mut pauses = Pauses::new(MAX_PAUSE, MAX_PAUSE_REFUSED).short_after(&core.closing);
             core.spawn_end(async move {
-                let (lost, mut pauses) =
-                    (&self.session().lost, Pauses::new(MAX_PAUSE, MAX_PAUSE_REFUSED));
+                let lost = &self.session().lost;
                 while !lost.is_cancelled() && !is_deleted(&self).await {
                     pauses.wait_unless(lost).await;
                 }

@@ -65,7 +65,7 @@ pub(super) async fn reacquire(
     former: Lock,
 ) -> Option<Reacquired> {
     let mut claim = Claim { intent, ours: vec![intent.attempt_id], former: Some(former) };
-    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE).short_after(&core.closing);
     loop {
         let until = Instant::now() + SESSION_WAIT;
         let Some(session) = core.sessions.usable_until(key, until).await else { continue };
@@ -123,7 +123,7 @@ async fn write(
     Claim { intent, ours, .. }: &Claim<'_>,
 ) -> Result<(Intent, i32), Failed> {
     let mut renamed = Intent { attempt_id: lock.guard.attempt(), ..(*intent).clone() };
-    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE).short_after(&core.closing);
     while !session.lost.is_cancelled() {
         let node = match session.client.get(&paths.record).await {
             Ok(Some(node)) => node,

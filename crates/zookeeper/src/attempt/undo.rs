@@ -78,8 +78,8 @@ pub(crate) fn start(core: &Arc<Core>, key: KeyId, guard: AttemptGuard) {
 
 async fn undo(core: &Arc<Core>, key: KeyId, mut undone: Undone) {
     let paths = core.layout.key(&key);
-    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
-    let mut pauses_refused = Pauses::new(FIRST_PAUSE_REFUSED, MAX_PAUSE);
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE).short_after(&core.closing);
+    let mut pauses_refused = Pauses::new(FIRST_PAUSE_REFUSED, MAX_PAUSE).short_after(&core.closing);
     loop {
         let until = Instant::now() + SESSION_WAIT;
         let Some(session) = core.sessions.usable_until(&key, until).await else { continue };
@@ -144,7 +144,7 @@ async fn try_once(
 /// intent without a holder, and be told that the outcome is unknown.
 async fn free(core: &Core, lock: &Lock, paths: &KeyPaths, attempt: AttemptId) -> Result<(), Tried> {
     let session = lock.session();
-    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE_WITH_LOCK);
+    let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE_WITH_LOCK).short_after(&core.closing);
     while !lock.guard.is_lost() {
         let erased = match read_intent(core, session, paths, attempt).await {
             Ok(Some(version)) => erase(session, paths, lock, version).await,

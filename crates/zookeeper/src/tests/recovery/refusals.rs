@@ -11,10 +11,10 @@ use oncegate_ledger::{
     Hold, KeyState, Operator,
     suite::requests::{answer, begin, executing, owner, request},
 };
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use zookeeper_client::Error;
 
-use super::{BUSY, Gateways, MOMENT};
+use super::{BUSY, Gateways, MOMENT, until};
 use crate::memory::traps::{Mishap, Operations, Trap, Verb};
 
 /// What the gateway repeats in the background.
@@ -166,4 +166,32 @@ async fn reads_of_a_key_whose_hint_is_refused_share_one_task() {
     sleep(MOMENT).await;
 
     assert_eq!(gateways.ledger.core.ends.len(), 1);
+}
+
+/// The pauses have grown long by then. They must not delay the stop, or outlast it and leave the key unknown.
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_stops_just_after_a_repair_finishes_its_work_at_once() {
+    for (work, refused, mishap) in [
+        (Work::Undo, Refused::All, BUSY),
+        (Work::Undo, Refused::Records, BUSY),
+        (Work::Undo, Refused::Records, Mishap::Refuse(Error::NoAuth)),
+        (Work::LateEnd, Refused::All, BUSY),
+        (Work::LateEnd, Refused::Records, BUSY),
+    ] {
+        let gateways = Gateways::start().await;
+        let hold = work.begin(&gateways, 1).await;
+        gateways.expire(&hold).await;
+        let (traps, _) = refuse(&gateways, 1, refused, &mishap);
+        tokio::spawn(work.end(hold));
+        sleep(30 * MOMENT).await;
+        // The repair comes at the start of a pause.
+        let caught = traps[0].caught();
+        until(async || traps[0].caught() > caught).await;
+        drop(traps);
+
+        let closed = timeout(2 * MOMENT, gateways.first.close()).await;
+
+        assert!(closed.is_ok(), "{work:?}, {refused:?}, {mishap:?}");
+        assert_eq!(gateways.show(1).await.map(|entry| entry.state), work.result());
+    }
 }
