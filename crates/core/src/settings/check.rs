@@ -269,7 +269,7 @@ impl Checker<'_> {
 
     /// The default of a field that the file leaves out.
     fn left_out(self, field: &Field, span: Span, path: &str) -> Option<Entry> {
-        let path = join(path, field.key);
+        let path = join_plain(path, field.key);
         let value = match field.presence {
             Presence::Optional => return None,
             Presence::Default(text) => {
@@ -378,8 +378,11 @@ fn describe(kind: &Kind) -> &'static str {
     }
 }
 
+/// For a key from the file, which can be long or have a secret.
 fn join(path: &str, key: &str) -> String {
-    let key = quote(key);
-    let key = key.trim_matches('`');
+    join_plain(path, quote(key).trim_matches('`'))
+}
+
+fn join_plain(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
