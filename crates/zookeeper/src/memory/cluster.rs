@@ -11,6 +11,7 @@ use super::{
     quorum::Quorum,
     server::{self, Accepted, View},
     story::Story,
+    traps::Traps,
 };
 
 #[derive(Debug)]
@@ -22,8 +23,7 @@ pub(super) struct Cluster {
     pub(super) sessions: BTreeMap<i64, Story>,
     pub(super) writes: Vec<Written>,
     sockets: u64,
-    #[cfg(test)]
-    pub(super) traps: super::traps::Traps,
+    pub(super) traps: Traps,
 }
 
 // === impl Cluster ===
@@ -38,8 +38,7 @@ impl Cluster {
             sessions: BTreeMap::new(),
             writes: Vec::new(),
             sockets: 0,
-            #[cfg(test)]
-            traps: super::traps::Traps::default(),
+            traps: Traps::default(),
         }
     }
 
@@ -91,7 +90,6 @@ impl Cluster {
         while let Some((turn, event)) = self.network.pop_due() {
             match self.can_pass(&event) {
                 Some(true) => {
-                    #[cfg(test)]
                     let Some(event) = self.pass_traps(turn, event) else { continue };
                     self.handle(event);
                 }

@@ -13,8 +13,7 @@ mod server;
 mod story;
 #[cfg(test)]
 pub(crate) mod tests;
-#[cfg(test)]
-pub(crate) mod traps;
+pub mod traps;
 pub(crate) mod wire;
 
 use std::{
@@ -171,6 +170,13 @@ impl Servers {
         self.shared.with(|cluster| {
             let node = cluster.quorum.log.node(path, cluster.quorum.committed)?;
             Some((node.data.to_vec(), node.stat))
+        })
+    }
+
+    /// Whether any key has a lock node.
+    pub fn has_lock(&self) -> bool {
+        self.shared.with(|Cluster { quorum, .. }| {
+            quorum.log.below("/", quorum.committed).iter().any(|(path, _)| path.contains("-lock-"))
         })
     }
 

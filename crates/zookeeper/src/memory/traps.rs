@@ -15,7 +15,7 @@ use crate::session::reads::Read;
 
 /// What happens to a request that a trap catches.
 #[derive(Clone, Debug)]
-pub(crate) enum Mishap {
+pub enum Mishap {
     /// The connection is reset, and the request never arrives.
     LoseRequest,
     /// The servers handle the request, but the connection is reset before the reply.
@@ -30,7 +30,7 @@ pub(crate) enum Mishap {
 
 /// What a request does with one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub enum Verb {
     Get,
     Watch,
     List,
@@ -42,12 +42,12 @@ pub(crate) enum Verb {
 
 /// The operations of a request, each with its path.
 #[derive(Debug)]
-pub(crate) struct Operations<'a>(Vec<(Verb, &'a str)>);
+pub struct Operations<'a>(pub Vec<(Verb, &'a str)>);
 
 /// Dropping it removes the trap, and lets pass what it holds.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct Trap {
+pub struct Trap {
     shared: Arc<Shared>,
     number: usize,
     caught: watch::Receiver<usize>,
@@ -62,10 +62,12 @@ pub(super) struct Traps {
 
 struct Set {
     host: usize,
-    mishap: Mishap,
-    catches: Box<dyn FnMut(&Operations<'_>) -> bool + Send>,
+    choose: Choose,
     caught: watch::Sender<usize>,
 }
+
+/// Returns what happens to a request. `None` lets it pass.
+type Choose = Box<dyn FnMut(&Operations<'_>) -> Option<Mishap> + Send>;
 
 /// One connection. Each request gets one reply, in the same order, so their numbers match.
 #[derive(Debug, Default)]
@@ -79,11 +81,18 @@ struct Line {
     is_reset: bool,
 }
 
+// === impl Mishap ===
+
+impl Mishap {
+    /// The refusal of a server that is too busy.
+    pub const THROTTLED: Self = Self::Refuse(Error::Throttled);
+}
+
 // === impl Servers ===
 
 impl Servers {
     /// Catches the first request of `host` that `catches` accepts.
-    pub(crate) fn trap(
+    pub fn trap(
         &self,
         host: usize,
         mishap: Mishap,
@@ -100,14 +109,23 @@ impl Servers {
     }
 
     /// Catches each request of `host` that `catches` accepts.
-    pub(crate) fn trap_each(
+    pub fn trap_each(
         &self,
         host: usize,
         mishap: Mishap,
-        catches: impl FnMut(&Operations<'_>) -> bool + Send + 'static,
+        mut catches: impl FnMut(&Operations<'_>) -> bool + Send + 'static,
+    ) -> Trap {
+        self.intercept(host, move |operations| catches(operations).then(|| mishap.clone()))
+    }
+
+    /// Lets `choose` decide what happens to each request of `host`. It must not call these servers.
+    pub fn intercept(
+        &self,
+        host: usize,
+        choose: impl FnMut(&Operations<'_>) -> Option<Mishap> + Send + 'static,
     ) -> Trap {
         let (sender, caught) = watch::channel(0);
-        let set = Set { host, mishap, catches: Box::new(catches), caught: sender };
+        let set = Set { host, choose: Box::new(choose), caught: sender };
         let number = self.shared.with(|Cluster { traps, .. }| {
             traps.count += 1;
             traps.set.insert(traps.count, set);
@@ -121,12 +139,12 @@ impl Servers {
 
 impl Trap {
     /// Returns once the first mishap has happened.
-    pub(crate) async fn sprung(&self) {
-        self.caught.clone().wait_for(|caught| *caught > 0).await.unwrap();
+    pub async fn sprung(&self) {
+        self.caught.clone().wait_for(|caught| *caught > 0).await.expect("the trap is set");
     }
 
     /// How many mishaps have happened.
-    pub(crate) fn caught(&self) -> usize {
+    pub fn caught(&self) -> usize {
         *self.caught.borrow()
     }
 }
@@ -167,12 +185,12 @@ impl<'a> Operations<'a> {
     }
 
     /// Whether one of them does `verb` with a path that contains `part`.
-    pub(crate) fn has(&self, verb: Verb, part: &str) -> bool {
+    pub fn has(&self, verb: Verb, part: &str) -> bool {
         self.0.iter().any(|(it, path)| *it == verb && path.contains(part))
     }
 
     /// Whether one of them has a path that contains `part`.
-    pub(crate) fn touch(&self, part: &str) -> bool {
+    pub fn touch(&self, part: &str) -> bool {
         self.0.iter().any(|(_, path)| path.contains(part))
     }
 }
@@ -187,9 +205,8 @@ impl Traps {
     /// The oldest trap that catches this request.
     fn catch(&mut self, host: usize, request: &Request) -> Option<(usize, Mishap)> {
         let operations = Operations::of(request);
-        self.set.iter_mut().filter(|(_, set)| set.host == host).find_map(|(number, set)| {
-            (set.catches)(&operations).then(|| (*number, set.mishap.clone()))
-        })
+        let mut own = self.set.iter_mut().filter(|(_, set)| set.host == host);
+        own.find_map(|(number, set)| Some((*number, (set.choose)(&operations)?)))
     }
 
     fn count_mishap(&self, number: usize) {
@@ -289,6 +306,6 @@ impl Cluster {
 
 impl fmt::Debug for Set {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.mishap.fmt(f)
+        f.debug_struct("Set").field("host", &self.host).finish_non_exhaustive()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    fmt,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     time::Duration,
 };
@@ -20,21 +21,32 @@ use super::{Binding, Copied, Question, Range, RecordStore, StoreError};
 
 /// One log of commits. Each server shows a prefix of it.
 #[derive(Debug)]
-pub(crate) struct Memory {
+pub struct Memory {
     id: Uuid,
     commits: Mutex<Vec<Commit>>,
     bodies: Mutex<HashMap<AttemptId, Bytes>>,
     /// How many commits looks can see.
     visible: AtomicUsize,
-    pub(crate) refuses_writes: AtomicBool,
-    pub(crate) refuses_looks: AtomicBool,
+    pub refuses_writes: AtomicBool,
+    pub refuses_looks: AtomicBool,
     /// The next look gets its answer, but returns only after this.
     held: Mutex<Option<oneshot::Receiver<()>>>,
     /// The next erasure sends here what lets it return.
     held_erasure: Mutex<Option<oneshot::Sender<oneshot::Sender<()>>>>,
     /// How many looks have their answer.
     answered: watch::Sender<usize>,
+    trap: Mutex<Option<Trap>>,
 }
+
+/// The part of a request that a trap loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lost {
+    Request,
+    Reply,
+}
+
+/// Gets the name of each request about a key's response.
+struct Trap(Box<dyn FnMut(&'static str) -> Option<Lost> + Send>);
 
 #[derive(Clone, Debug)]
 struct Commit {
@@ -45,7 +57,8 @@ struct Commit {
 // === impl Memory ===
 
 impl Memory {
-    pub(crate) fn new() -> Self {
+    #[expect(clippy::new_without_default, reason = "each store has an id of its own")]
+    pub fn new() -> Self {
         Self {
             id: Uuid::new_v4(),
             commits: Mutex::default(),
@@ -56,20 +69,40 @@ impl Memory {
             held: Mutex::default(),
             held_erasure: Mutex::default(),
             answered: watch::Sender::new(0),
+            trap: Mutex::default(),
+        }
+    }
+
+    /// Lets `choose` decide what happens to each request that reads or writes a response.
+    pub fn intercept(&self, choose: impl FnMut(&'static str) -> Option<Lost> + Send + 'static) {
+        *self.trap.lock() = Some(Trap(Box::new(choose)));
+    }
+
+    /// Does the `work` of the request with this `name`, unless the trap loses that request.
+    fn pass_trap<T>(
+        &self,
+        name: &'static str,
+        work: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let lost = self.trap.lock().as_mut().and_then(|Trap(choose)| choose(name));
+        match lost {
+            None => work(),
+            Some(Lost::Request) => Err(refused()),
+            Some(Lost::Reply) => work().and(Err(refused())),
         }
     }
 
     /// Loses all but the first commits, as a failover or a restored backup does.
-    pub(crate) fn lose_after(&self, commits: usize) {
+    pub fn lose_after(&self, commits: usize) {
         self.lock().truncate(commits);
     }
 
-    pub(crate) fn lose_bodies(&self) {
+    pub fn lose_bodies(&self) {
         self.bodies.lock().clear();
     }
 
     /// Makes the record of a key unreadable.
-    pub(crate) fn damage(&self, key: KeyId) {
+    pub fn damage(&self, key: KeyId) {
         let mut commits = self.lock();
         let records = commits.iter_mut().flat_map(|commit| &mut commit.records);
         for record in records.filter(|record| record.key == key) {
@@ -78,32 +111,32 @@ impl Memory {
     }
 
     /// Lets looks ask a server that has only the first commits.
-    pub(crate) fn show(&self, commits: usize) {
+    pub fn show(&self, commits: usize) {
         self.visible.store(commits, Ordering::SeqCst);
     }
 
     /// Pauses the next look once it has its answer, until the sender is dropped.
-    pub(crate) fn pause_next_look(&self) -> oneshot::Sender<()> {
+    pub fn pause_next_look(&self) -> oneshot::Sender<()> {
         let (release, held) = oneshot::channel();
         *self.held.lock() = Some(held);
         release
     }
 
     /// Pauses the next erasure before it writes, until the sender that arrives then is dropped.
-    pub(crate) fn pause_next_erasure(&self) -> oneshot::Receiver<oneshot::Sender<()>> {
+    pub fn pause_next_erasure(&self) -> oneshot::Receiver<oneshot::Sender<()>> {
         let (held, paused) = oneshot::channel();
         *self.held_erasure.lock() = Some(held);
         paused
     }
 
     /// Waits until this many looks have had their answer.
-    pub(crate) async fn answered(&self, looks: usize) {
+    pub async fn answered(&self, looks: usize) {
         let mut answered = self.answered.subscribe();
         let enough = answered.wait_for(|number| *number >= looks);
         timeout(Duration::from_secs(20), enough).await.expect("a look").expect("the store lives");
     }
 
-    pub(crate) fn looks(&self) -> usize {
+    pub fn looks(&self) -> usize {
         *self.answered.borrow()
     }
 
@@ -159,7 +192,7 @@ impl RecordStore for Memory {
         mark: Option<Uuid>,
     ) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
         Box::pin(async move {
-            let found = self.find(key, now, mark);
+            let found = self.pass_trap("look", || self.find(key, now, mark));
             let held = self.held.lock().take();
             self.answered.send_modify(|number| *number += 1);
             if let Some(held) = held {
@@ -176,8 +209,10 @@ impl RecordStore for Memory {
     ) -> BoxFuture<'a, Result<(), StoreError>> {
         Box::pin(async move {
             self.written()?;
-            self.lock().push(Commit { mark, records: records.to_vec() });
-            Ok(())
+            self.pass_trap("copy", || {
+                self.lock().push(Commit { mark, records: records.to_vec() });
+                Ok(())
+            })
         })
     }
 
@@ -189,13 +224,15 @@ impl RecordStore for Memory {
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             self.written()?;
-            self.bodies.lock().insert(id, body);
-            Ok(())
+            self.pass_trap("put_body", || {
+                self.bodies.lock().insert(id, body);
+                Ok(())
+            })
         })
     }
 
     fn body(&self, id: AttemptId) -> BoxFuture<'_, Result<Option<Bytes>, StoreError>> {
-        Box::pin(async move { Ok(self.bodies.lock().get(&id).cloned()) })
+        Box::pin(async move { self.pass_trap("body", || Ok(self.bodies.lock().get(&id).cloned())) })
     }
 
     fn erase<'a>(
@@ -227,8 +264,10 @@ impl RecordStore for Memory {
     fn has(&self, marks: [Uuid; 2]) -> BoxFuture<'_, Result<[bool; 2], StoreError>> {
         Box::pin(async move {
             self.written()?;
-            let commits = self.lock();
-            Ok(marks.map(|mark| commits.iter().any(|commit| commit.mark == mark)))
+            self.pass_trap("has", || {
+                let commits = self.lock();
+                Ok(marks.map(|mark| commits.iter().any(|commit| commit.mark == mark)))
+            })
         })
     }
 
@@ -259,5 +298,11 @@ impl RecordStore for Memory {
 
     fn examine(&self, _question: Question) -> BoxFuture<'_, Vec<Finding>> {
         Box::pin(async { Vec::new() })
+    }
+}
+
+impl fmt::Debug for Trap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Trap")
     }
 }
