@@ -11,6 +11,7 @@ use super::{
     commit::{Sender, own_session},
     late_commit,
     pair::{Pair, State},
+    trap::{Mishap, Sent},
 };
 use crate::store::{
     Applied, Batch, MAX_LOGIN, Mark, Row, Scan, Standby, Status, Store, StoreError,
@@ -34,19 +35,6 @@ struct Connection {
     is_pinned: bool,
     /// The run of the server that it is connected to.
     run: Option<u64>,
-}
-
-/// What happens to one call on a flaky path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mishap {
-    LostRequest,
-    LostReply,
-    /// The sender gets an error at once, and the server gets the batch later.
-    Late,
-    SlowRequest,
-    SlowReply,
-    /// Another transaction has the keys.
-    Busy,
 }
 
 /// Between two looks at a fault that blocks a call.
@@ -182,8 +170,11 @@ impl Connection {
         broken()
     }
 
-    fn mishap(&mut self) -> Option<Mishap> {
+    fn mishap(&mut self, sent: Sent<'_>) -> Option<Mishap> {
         use Mishap::{Busy, Late, LostReply, LostRequest, SlowReply, SlowRequest};
+        if let Some(mishap) = self.link.pair.pass_trap(self.link.process, sent) {
+            return Some(mishap);
+        }
         let is_hit = self.link.pair.path(self.link.process).is_flaky > 0 && self.random.percent(25);
         is_hit.then(|| {
             self.random.pick(&[LostRequest, LostReply, Late, SlowRequest, SlowReply, Busy])
@@ -203,7 +194,8 @@ impl Connection {
         match mishap {
             Some(Mishap::LostRequest | Mishap::Late) => return Err(self.break_off().await),
             Some(Mishap::SlowRequest) => sleep(self.random.up_to(MAX_DELAY)).await,
-            Some(Mishap::LostReply | Mishap::SlowReply | Mishap::Busy) | None => {}
+            Some(Mishap::LostReply | Mishap::SlowReply | Mishap::Busy | Mishap::NoReply) | None => {
+            }
         }
         self.reach(|_| true).await?;
         let server = self.server;
@@ -234,6 +226,7 @@ impl Connection {
         match mishap {
             Some(Mishap::LostReply) => return Err(self.break_off().await),
             Some(Mishap::SlowReply) => sleep(self.random.up_to(MAX_DELAY)).await,
+            Some(Mishap::NoReply) => pending().await,
             Some(_) | None => {}
         }
         Ok(result)
@@ -301,7 +294,8 @@ impl Drop for Connection {
 impl Store for Connection {
     fn apply<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<Applied, StoreError>> {
         Box::pin(async move {
-            let (mishap, sender, sent_at) = (self.mishap(), self.sender(), Instant::now());
+            let mishap = self.mishap(Sent::Batch(batch));
+            let (sender, sent_at) = (self.sender(), Instant::now());
             if mishap == Some(Mishap::Late) {
                 self.send_late(batch.clone());
             }
@@ -330,7 +324,7 @@ impl Store for Connection {
         &'a mut self,
         names: &'a [Bytes],
     ) -> BoxFuture<'a, Result<Vec<Option<Row>>, StoreError>> {
-        let mishap = self.mishap();
+        let mishap = self.mishap(Sent::Read(names));
         Box::pin(self.call(mishap, |state, server| {
             names.iter().map(|name| state.nodes[server].server.rows.get(name).cloned()).collect()
         }))
@@ -341,7 +335,7 @@ impl Store for Connection {
         scan: &'a Scan,
     ) -> BoxFuture<'a, Result<Vec<(Bytes, Row)>, StoreError>> {
         Box::pin(async {
-            let mishap = self.mishap();
+            let mishap = self.mishap(Sent::Scan(scan));
             let rows = self.call(mishap, |state, at| state.nodes[at].server.scan(scan)).await?;
             let sessions = rows.iter().map(|(name, _)| name).filter(|name| name[0] == SESSIONS);
             self.link.pair.path(self.link.process).met.extend(sessions.cloned());
@@ -350,12 +344,12 @@ impl Store for Connection {
     }
 
     fn status(&mut self) -> BoxFuture<'_, Result<Status, StoreError>> {
-        let mishap = self.mishap();
+        let mishap = self.mishap(Sent::Other("status"));
         Box::pin(self.call(mishap, |state, server| state.status(server)))
     }
 
     fn raise(&mut self, version: u64) -> BoxFuture<'_, Result<bool, StoreError>> {
-        let (mishap, sender) = (self.mishap(), self.sender());
+        let (mishap, sender) = (self.mishap(Sent::Other("raise")), self.sender());
         Box::pin(self.call(mishap, move |state, server| {
             let own = &mut state.nodes[server].server.version;
             *own = version.max(*own);
@@ -366,7 +360,7 @@ impl Store for Connection {
 
     fn standby<'a>(&'a mut self, mark: &'a mut Mark) -> BoxFuture<'a, Result<Standby, StoreError>> {
         Box::pin(async move {
-            let (mishap, link) = (self.mishap(), self.link.clone());
+            let (mishap, link) = (self.mishap(Sent::Other("standby")), self.link.clone());
             let standby = self.call(mishap, |state, at| link.standby(state, at, mark)).await?;
             let now = Some(Instant::now());
             match standby {

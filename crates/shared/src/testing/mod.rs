@@ -13,10 +13,13 @@ mod link;
 #[cfg(feature = "testing")]
 mod pair;
 pub(crate) mod server;
+#[cfg(feature = "testing")]
+mod trap;
 
 #[cfg(feature = "testing")]
 pub use self::{
     driver::backend,
     history::{History, Lost, LostHead, Written},
     pair::{Faults, Pair, Path, Setup},
+    trap::{Call, Mishap},
 };

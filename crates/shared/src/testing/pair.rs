@@ -15,6 +15,7 @@ use super::{
     commit::{Commit, Sender, own_session},
     history::History,
     server::Server,
+    trap::Trap,
 };
 use crate::store::{
     Applied, Batch, ChangeResult, Row, Status, StoreError,
@@ -102,6 +103,7 @@ pub(super) struct State {
     pub(super) unsent: VecDeque<Commit>,
     pub(super) faults: Faults,
     pub(super) paths: BTreeMap<usize, Path>,
+    pub(super) trap: Option<Trap>,
     history: History,
     commits: u64,
     rejoined_at: Option<Instant>,
@@ -140,6 +142,7 @@ impl Pair {
             unsent,
             faults,
             paths,
+            trap: None,
             history,
             commits,
             known,
@@ -202,6 +205,16 @@ impl Pair {
         let mut primaries = state.nodes.iter().filter(|node| !node.is_standby);
         // Only the row of a live session has this rank.
         primaries.all(|node| node.server.rows.get(holder).is_some_and(|row| row.rank != 0))
+    }
+
+    /// Whether any session of the process has ended.
+    pub fn has_ended_session(&self, process: usize) -> bool {
+        let state = self.state();
+        let rows = &state.nodes[state.primary].server.rows;
+        state.paths[&process]
+            .sessions
+            .iter()
+            .any(|it| rows.get(it).is_some_and(|row| row.rank != 0))
     }
 
     pub fn crash(&self, server: usize) {
