@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs the deterministic simulation for each protocol. tests/simulation/main.rs describes it.
 #
-#   tests/simulate.sh                      the fixed seeds of CI, in the debug build
+#   tests/simulate.sh                      the fixed seeds of CI, and each single failed request, in the debug build
+#   tests/simulate.sh pairs                each failed request after each lost session, in an optimised build
 #   tests/simulate.sh 0..10000             these seeds, in an optimised build
 #   tests/simulate.sh 0..10000 shared      the same, for one protocol
 #   tests/simulate.sh new                  2,000 seeds that no run has had before; of `shared`, only those that lose no writes
@@ -14,8 +15,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 RANGE='[0-9]+\.\.[0-9]+'
-if [[ ! $* =~ ^(|new|lossy( $RANGE)?|$RANGE( shared| zookeeper)?)$ ]]; then
-  echo "usage: tests/simulate.sh [FIRST..END [shared|zookeeper] | new | lossy [FIRST..END]]" >&2
+if [[ ! $* =~ ^(|pairs|new|lossy( $RANGE)?|$RANGE( shared| zookeeper)?)$ ]]; then
+  echo "usage: tests/simulate.sh [FIRST..END [shared|zookeeper] | pairs | new | lossy [FIRST..END]]" >&2
   exit 2
 fi
 
@@ -29,6 +30,11 @@ simulate() {
   echo "simulate: ${ONCEGATE_ONLY:-all} seeds of $1, for ${tests[*]}"
   ONCEGATE_SEEDS=$1 cargo test --locked "${build[@]}" --test simulation -- \
     --exact "${tests[@]/%/::seeds_keep_the_promises}" --nocapture
+}
+
+# fail_each_request single|pairs
+fail_each_request() {
+  ONCEGATE_FAULTS=$1 cargo test --locked "${build[@]}" --test simulation -- each_request:: --nocapture
 }
 
 # report SEEDS
@@ -52,7 +58,9 @@ case ${1:-} in
   # `cargo test` has built this already, and has run the seeds before these.
   build=()
   simulate 4..60 shared zookeeper
+  fail_each_request single
   ;;
+pairs) fail_each_request pairs ;;
 new)
   simulate "$new" zookeeper
   ONCEGATE_ONLY=lossless simulate "$new" shared

@@ -1,6 +1,7 @@
 //! Runs three real layers on a store in memory, with faults that one seed draws and repeats.
 //!
 //! `docs/internals/testing.md` has the rules for seeds. Each protocol has a module with its [`engine::Store`].
+//! The module [`each_request`] draws nothing: it fails one request after the other.
 //!
 //! Each layer has its arbiter, its cache and its ledger. Each seed uses one thread and paused time. One seed draws
 //! the settings, the requests, every delay and the faults, so it gives the same trace each time. A change of the
@@ -25,6 +26,7 @@
 
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic and print")]
 
+mod each_request;
 mod engine;
 mod pause;
 mod shared;

@@ -40,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{
     aim::{Aim, Cues},
     limits::Limit,
+    runtime::repeatably,
     seeds::{KnownFailure, Protocol},
     store::{Cause, Excuse, NewStore, Stop, Store, Written},
     violation::Harm,

@@ -3,7 +3,10 @@
 use std::{sync::Arc, thread, time::Duration};
 
 use oncegate_core::simulation::{Random, seed_ids};
-use tokio::{runtime::Builder, time::timeout};
+use tokio::{
+    runtime::{Builder, Runtime},
+    time::timeout,
+};
 
 use super::{
     log::Log,
@@ -18,15 +21,7 @@ use super::{
 const MAX_TIME: Duration = Duration::from_mins(20);
 
 pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
-    let panics = Panics::default();
-    let simulation = || {
-        panics.watch_thread();
-        let mut random = Random::new(seed);
-        seed_ids(Some(random.fork()));
-        let mut builder = Builder::new_current_thread();
-        make_repeatable(builder.enable_time().start_paused(true), random.number());
-        let helpers = panics.clone();
-        let runtime = builder.on_thread_start(move || helpers.watch_thread()).build().unwrap();
+    let (report, panic) = repeatably(seed, |runtime, random| {
         let world = Arc::new(
             runtime.block_on(async { World::new(seed, protocol.aims_of(seed), is_traced) }),
         );
@@ -43,13 +38,34 @@ pub(super) fn run(protocol: &Protocol, seed: u64, is_traced: bool) -> Report {
         });
         drop(log);
         report
-    };
-    let mut report = thread::scope(|scope| scope.spawn(simulation).join()).unwrap_or_default();
-    if let Some(panic) = panics.first() {
+    });
+    let mut report = report.unwrap_or_default();
+    if let Some(panic) = panic {
         let text = format!("because a task {panic}");
         report.violations.push(Violation { harm: Harm::Panic, text });
     }
     report
+}
+
+/// Gives `work` a thread, and a runtime with paused time. Returns its result unless it has panicked, and the first
+/// panic of any task.
+pub(crate) fn repeatably<T: Send>(
+    seed: u64,
+    work: impl FnOnce(&Runtime, Random) -> T + Send,
+) -> (Option<T>, Option<String>) {
+    let panics = Panics::default();
+    let seeded = || {
+        panics.watch_thread();
+        let mut random = Random::new(seed);
+        seed_ids(Some(random.fork()));
+        let mut builder = Builder::new_current_thread();
+        make_repeatable(builder.enable_time().start_paused(true), random.number());
+        let helpers = panics.clone();
+        let runtime = builder.on_thread_start(move || helpers.watch_thread()).build().unwrap();
+        work(&runtime, random)
+    };
+    let result = thread::scope(|scope| scope.spawn(seeded).join()).ok();
+    (result, panics.first().cloned())
 }
 
 #[cfg(tokio_unstable)]

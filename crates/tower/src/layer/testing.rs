@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncegate_ledger::{LedgerError, backend::Backend};
+use oncegate_ledger::{LedgerError, Operator, backend::Backend};
 
 use super::{builder::Builder, options::Error, service::IdempotencyLayer};
 use crate::{
@@ -58,5 +58,10 @@ impl IdempotencyLayer {
     /// What a gateway's readiness check would show.
     pub fn health(&self) -> Result<(), LedgerError> {
         self.ledger.health()
+    }
+
+    /// What a gateway's admin API would use.
+    pub fn operator(&self) -> &dyn Operator {
+        &*self.unknown_keys().operator
     }
 }

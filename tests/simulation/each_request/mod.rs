@@ -1,0 +1,73 @@
+//! Fails each request to the ledger, one after the other.
+//!
+//! A test plays a story, fails its first request, and checks the rules. It then plays the story again and fails the
+//! second request, until none is left. Each run has two real layers on new servers in memory, and paused time.
+//! A failed test prints the requests and the responses of the first run that has broken each rule.
+//!
+//! `ONCEGATE_FAULTS` says how much a test tries:
+//!
+//! - By default, a request fails only in the first story that brings it about in the same situation.
+//! - With `single`, each request of each story fails.
+//! - With `pairs`, each story also loses its session at each write, and then each later request fails.
+
+mod api;
+mod ledger;
+mod people;
+mod rules;
+mod saboteur;
+mod search;
+mod shared;
+mod stage;
+mod stories;
+mod zookeeper;
+
+use std::env;
+
+use self::{
+    ledger::NewServers,
+    search::Search,
+    stories::{STORIES, Story},
+};
+
+/// The stories in which a test causes faults.
+#[derive(Clone, Copy)]
+struct Extent {
+    single: &'static [Story],
+    pairs: &'static [Story],
+}
+
+const SINGLE: Extent = Extent { single: &STORIES, pairs: &[] };
+const PAIRS: Extent = Extent { single: &STORIES, pairs: &STORIES };
+
+fn check(servers: NewServers, default: Extent) {
+    let (mut search, extent) = match env::var("ONCEGATE_FAULTS").as_deref() {
+        Err(_) => (Search::without_repetitions(servers), default),
+        Ok("single") => (Search::complete(servers), SINGLE),
+        Ok("pairs") => (Search::complete(servers), PAIRS),
+        Ok(other) => unreachable!("ONCEGATE_FAULTS is {other:?}, and not `single` or `pairs`"),
+    };
+    for &story in extent.pairs {
+        search.pairs_of_faults(story);
+    }
+    for &story in extent.single {
+        search.single_faults(story);
+    }
+    search.finish();
+}
+
+#[test]
+fn the_rules_hold_whichever_request_to_a_shared_store_fails() {
+    check(shared::start, SINGLE);
+}
+
+#[test]
+fn the_rules_hold_whichever_request_to_zookeeper_fails() {
+    check(zookeeper::alone, SINGLE);
+}
+
+/// By default, it only plays the stories that use the record store in a way of their own.
+#[test]
+fn the_rules_hold_whichever_request_to_zookeeper_or_its_record_store_fails() {
+    let single = &[Story::Replay, Story::LargeResponse, Story::Expiry];
+    check(zookeeper::with_record_store, Extent { single, pairs: &[Story::NewPayment] });
+}
