@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Plants mistakes in a copy of the real code. The simulation must find each, and repeat it from the
-# printed seed. Without the mistake, that seed must pass.
+# printed seed. Without the mistake, that seed must pass. Some mistakes are for the test in each_request instead.
 #
 # A build has all of them, and ONCEGATE_MISTAKE switches one on. The first build has the assertions, which must
 # find some of the mistakes. In the second, the oracle must find the others by itself.
@@ -108,6 +108,36 @@ plant '' journal-keeps-all-replays crates/shared/src/write_back/journal.rs \
   'while self.replays.pop_above(' \
   'while !PLANTED && self.replays.pop_above('
 
+# The test that fails each request must find these. Releases had them all.
+plant '' lost-release-stops-the-client crates/tower/src/arbiter/settle.rs \
+  'if let Err(error) = &ended {' \
+  'if let Err(error) = &ended && !PLANTED {'
+plant '' release-overlooks-a-later-payment crates/ledger/src/lifecycle/end.rs \
+  'if record.attempt == 1 =>' \
+  'if record.attempt == 1 && !PLANTED =>'
+plant '' refused-hint-is-given-up crates/zookeeper/src/hints/mod.rs \
+  '"could not add a hint");' \
+  '"could not add a hint"); if PLANTED { return error.server_error().is_some(); }'
+plant '' refused-hint-is-given-up crates/zookeeper/src/sweep/survey.rs \
+  'if !found.is_expired {' \
+  'if !found.is_expired && !PLANTED {'
+plant '' undo-leaves-the-queue crates/zookeeper/src/attempt/undo.rs \
+  '// Our lock is gone.' \
+  'Err(_) if PLANTED => break,'
+plant '' waiter-forgets-its-intent crates/zookeeper/src/attempt/begin/contend.rs \
+  'Ok(None) => return Next::Retry,' \
+  'Ok(None) => return Next::Retry, Err(RequestError::Refused { .. }) if PLANTED => return Next::Retry,'
+plant '' refusal-counts-as-a-lost-lock crates/zookeeper/src/attempt/reacquire.rs \
+  'Err(RequestError::InDoubt(_)) => {' \
+  'Err(RequestError::Refused { index: 0, .. }) if PLANTED => return Err(Failed::Retry), Err(RequestError::InDoubt(_)) => {'
+plant '' failed-read-finds-no-response crates/zookeeper/src/attempt/elsewhere.rs \
+  'Err(_) if session.lost.is_cancelled() ||' \
+  'Err(_) if PLANTED => break None, Err(_) if session.lost.is_cancelled() ||'
+plant '' failed-look-finds-no-response crates/zookeeper/src/records/optional.rs \
+  'match records.look(session, (key, Duration::ZERO), until).await {' \
+  'if PLANTED { return Ok(records.find(key).await.map(Stored::Completed)); }
+   match records.look(session, (key, Duration::ZERO), until).await {'
+
 build() {
   cargo test --locked --package oncegate-simulation --config tests/simulation/optimized.toml --no-run 2>&1 | tee "$work/build"
   program=$(sed -n 's/.*Executable .*(\(.*\))$/\1/p' "$work/build")
@@ -140,7 +170,26 @@ must_find() {
   fi
 }
 
+# must_break MISTAKE RULE: the test that fails each request must report this rule.
+must_break() {
+  local found
+  ONCEGATE_MISTAKE=$1 "$program" each_request:: >"$work/log" 2>&1 || true
+  if found=$(grep -m 1 "rule $2: .* runs)$" "$work/log"); then
+    echo "ok    $1: $found"
+  else
+    echo "FAIL  $1: no run breaks rule $2" && code=1
+  fi
+}
+
 build
+must_break lost-release-stops-the-client 4
+must_break release-overlooks-a-later-payment 7
+must_break refused-hint-is-given-up 5
+must_break undo-leaves-the-queue 7
+must_break waiter-forgets-its-intent 7
+must_break refusal-counts-as-a-lost-lock 7
+must_break failed-read-finds-no-response 7
+must_break failed-look-finds-no-response 7
 must_find shared lease-is-ten-times-too-long 'a lease outlasts the timeout'
 must_find zookeeper lease-is-ten-times-too-long 'a lease outlasts its session'
 must_find shared late-gateway-frees-a-key 'a late gateway frees a key'
