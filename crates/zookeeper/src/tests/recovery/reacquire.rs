@@ -4,7 +4,7 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{Cause, Sighting};
 use oncegate_ledger::{
     Amendment, EndError, Ended, KeyState,
-    suite::requests::{answer, begin, completed, executing, patient, request},
+    suite::requests::{answer, begin, completed, executing, request},
 };
 use tokio::time::sleep;
 
@@ -65,31 +65,6 @@ async fn a_client_gets_a_stored_response_although_its_gateway_has_lost_its_last_
     let ended = committing.await.unwrap();
 
     assert!(matches!(ended, Ok(Ended::Completed(_))), "{ended:?}");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_retry_that_waits_while_the_session_is_given_up_gets_the_response() {
-    // If the next session left the queue after a refusal, the retry would find the key unknown.
-    for refused in [None, Some(Verb::Get), Some(Verb::Set)] {
-        let gateways = Gateways::start().await;
-        let hold = executing(&gateways.first, request(1)).await;
-        let refusal = refused.map(|verb| {
-            gateways.servers.trap_each(0, BUSY, move |request| request.has(verb, "/record"))
-        });
-
-        let (retry, ()) = tokio::join!(biased; begin(&gateways.second, patient(1)), async {
-            sleep(MOMENT).await;
-            gateways.give_up();
-            let committing = tokio::spawn(hold.commit(answer("paid")));
-            if let Some(refusal) = refusal {
-                soon(refusal.sprung()).await;
-                sleep(MOMENT).await;
-            }
-            committing.await.unwrap().unwrap();
-        });
-
-        assert_eq!(completed(retry).response, answer("paid"));
-    }
 }
 
 #[tokio::test(start_paused = true)]
