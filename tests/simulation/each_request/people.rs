@@ -69,15 +69,15 @@ impl Stage {
             .header("x-api-key", "alice")
             .header("idempotency-key", format!("order-{}", self.book.lock().order))
             .body("amount=500".to_owned());
-        let (head, body) = layer.layer(api).oneshot(request.unwrap()).await.unwrap().into_parts();
+        let (parts, body) = layer.layer(api).oneshot(request.unwrap()).await.unwrap().into_parts();
         let body = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
-        let heard = match head.status {
+        let heard = match parts.status {
             StatusCode::CREATED => Heard::Paid(body),
             StatusCode::TOO_MANY_REQUESTS => Heard::Refusal,
             _ => {
                 let problem: Value = serde_json::from_str(&body).unwrap();
                 let seconds = |it: &http::HeaderValue| it.to_str().unwrap().parse().unwrap();
-                let pause = head.headers.get(RETRY_AFTER).map(seconds).map(Duration::from_secs);
+                let pause = parts.headers.get(RETRY_AFTER).map(seconds).map(Duration::from_secs);
                 Heard::Problem {
                     code: problem["code"].as_str().unwrap().to_owned(),
                     is_unknown: problem["outcome"] == "unknown",

@@ -6,9 +6,8 @@ use oncegate_ledger::{
     Amendment, EndError, Ended, KeyState,
     suite::requests::{answer, begin, completed, executing, request},
 };
-use tokio::time::sleep;
 
-use super::{ACCIDENTS, BUSY, Gateways, MOMENT, soon};
+use super::{ACCIDENTS, BUSY, Gateways, soon};
 use crate::{
     memory::{
         Servers,
