@@ -12,7 +12,7 @@ use super::{
     contention::Contention,
     erasures::known::Erasures,
     heap::Heap,
-    hints::{missing::PendingHints, order::UnknownSince},
+    hints::{order::UnknownSince, pending::PendingHints},
     paths::Layout,
     records::Records,
     session::{

@@ -1,42 +1,22 @@
 //! Adds the hints that unknown keys lack. Without its hint, a key is in no list and in no alert.
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use oncegate_core::domain::{Intent, KeyId};
-use parking_lot::Mutex;
+use oncegate_ledger::codec::Stored;
 
-use super::{BATCH, FIRST_PAUSE, MAX_PAUSE, search::find};
+use super::{BATCH, FIRST_PAUSE, MAX_PAUSE, create};
 use crate::{
     core::Core,
+    paths,
     pause::Pauses,
     session::{
         Session,
         join::join_all,
         reads::{Content, Read},
+        request_error::RequestError,
     },
 };
-
-/// The keys for which a task is about to try a hint. Each list and each sweep can find a hint missing again, so
-/// without this, the tasks would pile up for as long as the servers refuse it.
-#[derive(Debug, Default)]
-pub(crate) struct PendingHints(Mutex<HashSet<KeyId>>);
-
-/// The most keys that wait for their hint. A sweep adds those of further keys.
-const MAX_PENDING: usize = 100_000;
-
-// === impl PendingHints ===
-
-impl PendingHints {
-    /// Returns whether the caller must try the hint.
-    fn insert(&self, key: KeyId) -> bool {
-        let mut keys = self.0.lock();
-        keys.len() < MAX_PENDING && keys.insert(key)
-    }
-
-    fn remove(&self, key: &KeyId) {
-        self.0.lock().remove(key);
-    }
-}
 
 // === impl Core ===
 
@@ -89,4 +69,29 @@ async fn without_hint(core: &Core, session: &Session, keys: &[KeyId]) -> Vec<Key
     let Ok(hints) = session.client.read_all(&reads).await else { return keys.to_vec() };
     let missing = keys.iter().zip(hints).filter(|(_, hint)| matches!(hint, Content::Missing));
     missing.map(|(key, _)| *key).collect()
+}
+
+/// Adds a hint if the key is unknown and has none. Returns the key's intent then.
+pub(crate) async fn find(
+    core: &Core,
+    session: &Session,
+    key: KeyId,
+) -> Result<Option<Intent>, RequestError> {
+    let paths = core.layout.key(&key);
+    let Some(node) = session.client.get(&paths.record).await? else { return Ok(None) };
+    let Ok(Stored::Intent { intent, ended_at }) = core.codec.decode(&key, &node.data.into()) else {
+        return Ok(None);
+    };
+    if ended_at.is_none() {
+        let children = session.client.children(&paths.node).await?.unwrap_or_default();
+        if paths::find_own(&children, intent.attempt_id).is_some() {
+            return Ok(None);
+        }
+        // An attempt that has ended since the first read added the hint itself, if it needs one.
+        let again = session.client.get(&paths.record).await?;
+        if again.is_none_or(|again| again.stat.mzxid != node.stat.mzxid) {
+            return Ok(None);
+        }
+    }
+    Ok(create(core, session, key, b"").await?.then_some(intent))
 }

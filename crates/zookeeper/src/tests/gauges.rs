@@ -14,7 +14,7 @@ use super::harness::{TICK, settings_with};
 use crate::{
     Settings, ZooKeeper,
     election::elected,
-    hints::search::find,
+    hints::missing::find,
     memory::{Fault, Servers},
     record_store::{Pace, memory::Memory},
 };
