@@ -31,19 +31,18 @@ use self::{
 
 /// The stories in which a test causes faults.
 #[derive(Clone, Copy)]
-struct Extent {
-    single: &'static [Story],
-    pairs: &'static [Story],
+struct Extent<'a> {
+    single: &'a [Story],
+    pairs: &'a [Story],
 }
 
-const SINGLE: Extent = Extent { single: &STORIES, pairs: &[] };
-const PAIRS: Extent = Extent { single: &STORIES, pairs: &STORIES };
-
-fn check(servers: NewServers, default: Extent) {
+/// Without a `default`, it causes single faults in all `stories`.
+fn check(servers: NewServers, stories: &[Story], default: Option<Extent<'_>>) {
+    let single = Extent { single: stories, pairs: &[] };
     let (mut search, extent) = match env::var("ONCEGATE_FAULTS").as_deref() {
-        Err(_) => (Search::without_repetitions(servers), default),
-        Ok("single") => (Search::complete(servers), SINGLE),
-        Ok("pairs") => (Search::complete(servers), PAIRS),
+        Err(_) => (Search::without_repetitions(servers), default.unwrap_or(single)),
+        Ok("single") => (Search::complete(servers), single),
+        Ok("pairs") => (Search::complete(servers), Extent { pairs: stories, ..single }),
         Ok(other) => unreachable!("ONCEGATE_FAULTS is {other:?}, and not `single` or `pairs`"),
     };
     for &story in extent.pairs {
@@ -57,17 +56,25 @@ fn check(servers: NewServers, default: Extent) {
 
 #[test]
 fn the_rules_hold_whichever_request_to_a_shared_store_fails() {
-    check(shared::start, SINGLE);
+    check(shared::start, &STORIES, None);
 }
 
 #[test]
 fn the_rules_hold_whichever_request_to_zookeeper_fails() {
-    check(zookeeper::alone, SINGLE);
+    let stories: Vec<_> = STORIES.into_iter().filter(|story| !story.loses_session()).collect();
+    check(zookeeper::alone, &stories, None);
+}
+
+#[test]
+fn the_rules_hold_whichever_request_to_zookeeper_fails_around_a_lost_session() {
+    let stories: Vec<_> = STORIES.into_iter().filter(|story| story.loses_session()).collect();
+    check(zookeeper::alone, &stories, None);
 }
 
 /// By default, it only plays the stories that use the record store in a way of their own.
 #[test]
 fn the_rules_hold_whichever_request_to_zookeeper_or_its_record_store_fails() {
-    let single = &[Story::Replay, Story::LargeResponse, Story::Expiry];
-    check(zookeeper::with_record_store, Extent { single, pairs: &[Story::NewPayment] });
+    let default =
+        Extent { single: &[Story::Replay, Story::LargeResponse], pairs: &[Story::NewPayment] };
+    check(zookeeper::with_record_store, &STORIES, Some(default));
 }

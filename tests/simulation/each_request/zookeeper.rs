@@ -49,6 +49,8 @@ struct Ensemble {
     throttled: Mutex<Vec<usize>>,
 }
 
+const ROOT: &str = "/dedup";
+
 /// Half of the default `session_timeout` needs shorter ticks.
 const TICK: Duration = Duration::from_millis(500);
 
@@ -83,6 +85,9 @@ pub(super) fn with_record_store(clock: Clock, random: Random) -> Arc<dyn Servers
 
 fn start(clock: Clock, mut random: Random, store: Option<Arc<Memory>>) -> Arc<dyn Servers> {
     let servers = memory::Servers::start(random.number(), clock, TICK, Duration::ZERO);
+    // The first gateway creates the rest of the ledger.
+    let shards = (1..=u8::MAX).map(|number| format!("{ROOT}/{number:02x}"));
+    servers.begin_with([ROOT.to_owned()].into_iter().chain(shards));
     let (sweeps_soon, traps, throttled) = Default::default();
     Arc::new(Ensemble { servers, store, sweeps_soon, traps, throttled })
 }
@@ -180,7 +185,7 @@ impl Ensemble {
 impl Servers for Ensemble {
     fn configure(&self, builder: Builder) -> Builder {
         builder
-            .zookeeper(memory::Servers::addresses(0), "/dedup")
+            .zookeeper(memory::Servers::addresses(0), ROOT)
             .set("ledger.zookeeper.create", true)
             .set("ledger.zookeeper.sessions", 1)
             .set("ledger.zookeeper.session_timeout", "6s")

@@ -172,8 +172,8 @@ impl Connection {
 
     fn mishap(&mut self, sent: Sent<'_>) -> Option<Mishap> {
         use Mishap::{Busy, Late, LostReply, LostRequest, SlowReply, SlowRequest};
-        if let Some(mishap) = self.link.pair.pass_trap(self.link.process, sent) {
-            return Some(mishap);
+        if let Some(trap) = &mut self.link.pair.state().trap {
+            return trap.choose(self.link.process, sent);
         }
         let is_hit = self.link.pair.path(self.link.process).is_flaky > 0 && self.random.percent(25);
         is_hit.then(|| {

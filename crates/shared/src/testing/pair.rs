@@ -15,7 +15,7 @@ use super::{
     commit::{Commit, Sender, own_session},
     history::History,
     server::Server,
-    trap::Trap,
+    trap::{Call, Mishap, Trap},
 };
 use crate::store::{
     Applied, Batch, ChangeResult, Row, Status, StoreError,
@@ -192,6 +192,11 @@ impl Pair {
 
     pub fn path(&self, process: usize) -> MappedMutexGuard<'_, Path> {
         MutexGuard::map(self.state(), |state| state.paths.entry(process).or_default())
+    }
+
+    /// Lets `choose`, and not chance, decide what happens to each call. It must not use this pair.
+    pub fn intercept(&self, choose: impl FnMut(Call) -> Option<Mishap> + Send + 'static) {
+        self.state().trap = Some(Trap(Box::new(choose)));
     }
 
     pub fn history(&self) -> MappedMutexGuard<'_, History> {

@@ -4,7 +4,6 @@ use std::fmt;
 
 use bytes::Bytes;
 
-use super::pair::Pair;
 use crate::store::{Batch, Change, Expect, Range, Scan, rows};
 
 /// What happens to one call, on a flaky path or in a trap.
@@ -41,24 +40,17 @@ pub(super) enum Sent<'a> {
     Other(&'static str),
 }
 
-pub(super) struct Trap(Choose);
+pub(super) struct Trap(pub(super) Choose);
 
 /// Returns what happens to a call. `None` lets it pass.
 type Choose = Box<dyn FnMut(Call) -> Option<Mishap> + Send>;
 
-// === impl Pair ===
+// === impl Trap ===
 
-impl Pair {
-    /// Lets `choose` decide what happens to each call. It must not use this pair.
-    pub fn intercept(&self, choose: impl FnMut(Call) -> Option<Mishap> + Send + 'static) {
-        self.state().trap = Some(Trap(Box::new(choose)));
-    }
-
-    pub(super) fn pass_trap(&self, process: usize, sent: Sent<'_>) -> Option<Mishap> {
-        let mut state = self.state();
-        let Trap(choose) = state.trap.as_mut()?;
+impl Trap {
+    pub(super) fn choose(&mut self, process: usize, sent: Sent<'_>) -> Option<Mishap> {
         let (is_about_key, text) = sent.describe();
-        choose(Call { process, is_about_key, is_write: matches!(sent, Sent::Batch(_)), text })
+        self.0(Call { process, is_about_key, is_write: matches!(sent, Sent::Batch(_)), text })
     }
 }
 

@@ -111,6 +111,12 @@ impl Log {
         Self { nodes, transactions: Vec::new(), zxid: 0, time: 0 }
     }
 
+    /// Adds an empty node that no transaction has created.
+    pub(super) fn begin_with(&mut self, path: String) {
+        self.nodes.get_mut(parent_of(&path)).expect("it has a parent").stat.num_children += 1;
+        self.nodes.insert(path, Node::new(b"", 0, 0));
+    }
+
     pub(super) fn len(&self) -> usize {
         self.transactions.len()
     }

@@ -13,6 +13,7 @@ mod server;
 mod story;
 #[cfg(test)]
 pub(crate) mod tests;
+mod trapped;
 pub mod traps;
 pub(crate) mod wire;
 
@@ -171,6 +172,13 @@ impl Servers {
             let node = cluster.quorum.log.node(path, cluster.quorum.committed)?;
             Some((node.data.to_vec(), node.stat))
         })
+    }
+
+    /// Lets the servers begin with these empty nodes, which is much faster than creating them. Call it before any
+    /// client connects, and name each parent before its children.
+    pub fn begin_with(&self, paths: impl IntoIterator<Item = String>) {
+        self.shared
+            .with(|cluster| paths.into_iter().for_each(|it| cluster.quorum.log.begin_with(it)));
     }
 
     /// Whether any key has a lock node.

@@ -3,13 +3,12 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use tokio::sync::watch;
-use zookeeper_client::{Error, MultiWriteError};
+use zookeeper_client::Error;
 
 use super::{
     Servers, Shared,
-    cluster::Cluster,
     log::Write,
-    network::{Event, Packet, Reply, Request, Socket, Turn},
+    network::{Request, Socket},
 };
 use crate::session::reads::Read;
 
@@ -71,14 +70,14 @@ type Choose = Box<dyn FnMut(&Operations<'_>) -> Option<Mishap> + Send>;
 
 /// One connection. Each request gets one reply, in the same order, so their numbers match.
 #[derive(Debug, Default)]
-struct Line {
-    requests: u64,
-    replies: u64,
+pub(super) struct Line {
+    pub(super) requests: u64,
+    pub(super) replies: u64,
     /// By the number of the request: its trap, and what happens to its reply.
-    awaited: BTreeMap<u64, (usize, Mishap)>,
-    requests_held_by: Option<usize>,
-    replies_held_by: Option<usize>,
-    is_reset: bool,
+    pub(super) awaited: BTreeMap<u64, (usize, Mishap)>,
+    pub(super) requests_held_by: Option<usize>,
+    pub(super) replies_held_by: Option<usize>,
+    pub(super) is_reset: bool,
 }
 
 // === impl Mishap ===
@@ -126,7 +125,8 @@ impl Servers {
     ) -> Trap {
         let (sender, caught) = watch::channel(0);
         let set = Set { host, choose: Box::new(choose), caught: sender };
-        let number = self.shared.with(|Cluster { traps, .. }| {
+        let number = self.shared.with(|cluster| {
+            let traps = &mut cluster.traps;
             traps.count += 1;
             traps.set.insert(traps.count, set);
             traps.count
@@ -198,109 +198,25 @@ impl<'a> Operations<'a> {
 // === impl Traps ===
 
 impl Traps {
-    fn is_set(&self, number: Option<usize>) -> bool {
+    pub(super) fn is_set(&self, number: Option<usize>) -> bool {
         number.is_some_and(|number| self.set.contains_key(&number))
     }
 
     /// The oldest trap that catches this request.
-    fn catch(&mut self, host: usize, request: &Request) -> Option<(usize, Mishap)> {
+    pub(super) fn catch(&mut self, host: usize, request: &Request) -> Option<(usize, Mishap)> {
         let operations = Operations::of(request);
         let mut own = self.set.iter_mut().filter(|(_, set)| set.host == host);
         own.find_map(|(number, set)| Some((*number, (set.choose)(&operations)?)))
     }
 
-    fn count_mishap(&self, number: usize) {
+    pub(super) fn count_mishap(&self, number: usize) {
         if let Some(set) = self.set.get(&number) {
             set.caught.send_modify(|caught| *caught += 1);
         }
     }
 
-    fn line(&mut self, socket: Socket) -> &mut Line {
+    pub(super) fn line(&mut self, socket: Socket) -> &mut Line {
         self.lines.entry(socket).or_default()
-    }
-}
-
-// === impl Cluster ===
-
-impl Cluster {
-    /// Returns what arrives of the event. `None` if a trap holds or loses it.
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "traps only lie between clients and servers"
-    )]
-    pub(super) fn pass_traps(&mut self, turn: Turn, event: Event) -> Option<Event> {
-        let holder = match event {
-            Event::ToServer(socket, _) => self.traps.line(socket).requests_held_by,
-            Event::ToClient(socket, _) => self.traps.line(socket).replies_held_by,
-            _ => None,
-        };
-        if self.traps.is_set(holder) {
-            self.network.hold(turn, event);
-            return None;
-        }
-        match event {
-            Event::ToServer(socket, Some(request)) => self.pass_request(turn, socket, request),
-            Event::ToClient(socket, Packet::Reply(reply)) => self.pass_reply(turn, socket, reply),
-            other => Some(other),
-        }
-    }
-
-    fn pass_request(&mut self, turn: Turn, socket: Socket, mut request: Request) -> Option<Event> {
-        if self.traps.line(socket).is_reset {
-            return None;
-        }
-        let caught = self.traps.catch(socket.host, &request);
-        let line = self.traps.line(socket);
-        match caught {
-            None => {}
-            Some((number, Mishap::LoseRequest)) => {
-                line.is_reset = true;
-                self.traps.count_mishap(number);
-                self.hang_up(socket);
-                return None;
-            }
-            Some((number, Mishap::HoldRequest)) => {
-                line.requests_held_by = Some(number);
-                self.traps.count_mishap(number);
-                self.network.hold(turn, Event::ToServer(socket, Some(request)));
-                return None;
-            }
-            Some((number, mishap)) => {
-                // A ping changes nothing, and its reply keeps the place in the order.
-                if matches!(mishap, Mishap::Refuse(_)) {
-                    request = Request::Ping;
-                }
-                line.awaited.insert(line.requests, (number, mishap));
-            }
-        }
-        line.requests += 1;
-        Some(Event::ToServer(socket, Some(request)))
-    }
-
-    fn pass_reply(&mut self, turn: Turn, socket: Socket, mut reply: Reply) -> Option<Event> {
-        let line = self.traps.line(socket);
-        if let Some((number, mishap)) = line.awaited.remove(&line.replies) {
-            self.traps.count_mishap(number);
-            match mishap {
-                Mishap::Refuse(source) => {
-                    let error = MultiWriteError::OperationFailed { index: 0, source };
-                    reply = Reply::Written(Err(error));
-                }
-                Mishap::HoldReply => {
-                    self.traps.line(socket).replies_held_by = Some(number);
-                    self.network.hold(turn, Event::ToClient(socket, Packet::Reply(reply)));
-                    // The trap may be gone already, and then nobody else would let the reply pass.
-                    self.network.release();
-                    return None;
-                }
-                Mishap::LoseReply | Mishap::LoseRequest | Mishap::HoldRequest => {
-                    self.hang_up(socket);
-                    return None;
-                }
-            }
-        }
-        self.traps.line(socket).replies += 1;
-        Some(Event::ToClient(socket, Packet::Reply(reply)))
     }
 }
 
