@@ -6,7 +6,7 @@
 //!
 //! `ONCEGATE_FAULTS` says how much a test tries:
 //!
-//! - By default, a request fails only in the first story that brings it about in the same situation.
+//! - By default, a request is left out if an earlier story has failed it in the same situation.
 //! - With `single`, each request of each story fails.
 //! - With `pairs`, each story also loses its session at each write, and then each later request fails.
 

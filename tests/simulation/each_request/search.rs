@@ -50,7 +50,8 @@ impl Search {
         }
     }
 
-    /// Ends the session at each write. Unless that is the story's second loss, then fails each later request.
+    /// Ends the session at each write, and then fails each later request. If the story itself ends a session, that
+    /// is a pair already, so no further request fails.
     pub(super) fn pairs_of_faults(&mut self, story: Story) {
         let targets = self.play(story, &[]);
         for end in self.session_ends(&targets) {

@@ -13,10 +13,10 @@ use super::{
     stage::Stage,
 };
 
+/// Except in `NewPayment`, `Replay` and `Release`, a second client retries at the other gateway during the call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Story {
     NewPayment,
-    /// A retry waits at the other gateway. So it does in each story that says nothing else.
     WaitingRetry,
     /// A retry comes after the response.
     Replay,
@@ -132,13 +132,14 @@ impl Stage {
             self.let_response_move().await;
             self.book.lock().next_order();
         }
-        // The first search of ZooKeeper's elected gateway would list a key whose own gateway has failed to.
+        // After five seconds, ZooKeeper's elected gateway adds all missing hints once. That would hide a mistake.
         if matches!(self.story, Story::LostResponse(_)) {
             sleep(Duration::from_millis(5200)).await;
         }
         if matches!(self.story, Story::Expiry | Story::ExpiryWithSweep) {
             self.send(0, &self.with_retention("1s").await).await;
             self.book.lock().due = Due::Free;
+            // The story begins just before the response expires, so that the sweeper's requests count.
             sleep(Duration::from_millis(900)).await;
         }
         self.book.lock().script = self.story.script().into();
@@ -153,6 +154,7 @@ impl Stage {
         }
     }
 
+    /// Plays the part of the story in which requests fail.
     pub(super) async fn tell(self: &Arc<Self>) {
         if matches!(self.story, Story::Expiry | Story::ExpiryWithSweep) {
             sleep(Duration::from_secs(3)).await;
