@@ -35,7 +35,7 @@ pub(super) const CALL: Duration = Duration::from_millis(200);
 /// Longer than any gateway keeps a lock without its session.
 const HANG: Duration = Duration::from_mins(1);
 
-/// Tells the book if the gateway drops a call before its end.
+/// Reports a call as aborted if the gateway drops it before its end.
 struct OpenCall<'a>(Option<&'a Stage>);
 
 impl Drop for OpenCall<'_> {

@@ -40,7 +40,7 @@ pub(super) struct Fault {
 
 #[derive(Clone, Debug)]
 pub(super) struct Request {
-    /// The gateway that sends it. The record store can't tell.
+    /// The gateway that sends it. `None` for a request to the record store.
     pub(super) gateway: Option<usize>,
     pub(super) is_about_key: bool,
     pub(super) is_write: bool,
