@@ -30,8 +30,8 @@ impl Core {
         self.spawn_end(async move {
             let mut pauses = Pauses::new(FIRST_PAUSE, MAX_PAUSE);
             loop {
-                // This try can find a hint that is deleted just afterwards. So whoever asks for the hint from now
-                // on gets another task, which replaces this one.
+                // This try can find a hint that is deleted just afterwards. So a later call of `hint_later` must
+                // start another task, which replaces this one.
                 core.pending_hints.remove(&key);
                 let is_over = core.hint(key).await || core.closing.is_cancelled();
                 if is_over || !core.pending_hints.insert(key) {

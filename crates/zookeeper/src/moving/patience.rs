@@ -10,7 +10,7 @@ use crate::{
 
 /// The error of a request, or of a step that has several.
 pub(super) trait Failure {
-    /// Whether another try can succeed although nobody changes anything.
+    /// Whether the error can be temporary, so that the request is worth repeating.
     fn may_pass(&self) -> bool;
 }
 

@@ -42,7 +42,7 @@ pub(super) struct Import {
     site: Site,
     /// The version that this import has given the root.
     version: i32,
-    /// The version that it has given `history`. Whoever takes the target over raises that.
+    /// The version that it has given `history`. Another import raises that when it takes over.
     history_version: i32,
     /// The next transaction, and its size in bytes.
     ops: Vec<Op>,
