@@ -30,9 +30,9 @@ impl Subscriber for Log {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        // The repair after a failover logs its branches only for debugging.
-        let is_repair = metadata.target().ends_with("::restore");
-        metadata.is_event() && (*metadata.level() <= Level::INFO || is_repair)
+        // The shared protocol logs the branches of its repair after a failover only for debugging.
+        let is_shared = metadata.target().starts_with("oncegate_shared::");
+        metadata.is_event() && (*metadata.level() <= Level::INFO || is_shared)
     }
 
     fn event(&self, event: &Event<'_>) {

@@ -253,6 +253,12 @@ fn a_seed_with_an_outage_of_the_api_opens_the_circuit_breaker() {
     PROTOCOL.check_reached(WITH_OUTAGE, &branches);
 }
 
+/// Without this test, only a long run would notice that the report misses the branches of the repair.
+#[test]
+fn a_seed_with_a_late_gateway_merges_its_keys() {
+    PROTOCOL.check_reached(&[100_449], &[LATE_MERGE]);
+}
+
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn seeds_that_have_found_mistakes_pass() {
