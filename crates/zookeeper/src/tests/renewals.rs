@@ -119,8 +119,10 @@ async fn a_renewal_is_repeated_until_the_servers_accept_it() {
 
     let refusal = rig.servers.trap_each(0, Mishap::Refuse(Error::Throttled), is_end);
     sleep(SETTLED).await;
+    assert!(refusal.caught() > 1, "{} tries", refusal.caught());
     drop(refusal);
-    sleep(TICK).await;
+    // A pause lasts up to a quarter of the refusal so far, and one may just have begun.
+    sleep(SETTLED / 4 + Duration::from_millis(10)).await;
 
     assert!(extension(&ledger, brief(1), &sent).await > SETTLED);
     assert_eq!(locks(&rig, &brief(1)), 0);
