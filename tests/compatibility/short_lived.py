@@ -11,7 +11,7 @@ import sys
 import tempfile
 import time
 import uuid
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import exports
@@ -160,12 +160,20 @@ def reads_all(ledger: Ledger, expected: dict) -> None:
         # Without the confirmation, ZooKeeper would count the window from the restore.
         entry = gateway.lookup("keyless", "paid")
         assert entry["expires_at"] == expected["window_ends"], entry
-        ledger.api.pays_all = True
+        gateway.stop()
+    assert not ledger.api.executions, ledger.api.executions
+
+
+def names_the_watched_response(ledger: Ledger, expected: dict) -> None:
+    """A gateway counts under its own day, and the report reads the last week of the store's clock."""
+    clock = clock_at(datetime.now(UTC)) if ledger.store.has_clock else {}
+    ledger.api.pays_all = True
+    with ledger.start(**clock) as gateway:
         assert gateway.pay("watched", "redirected")["status"] == 201
 
         def new_rows() -> list:
             rows = tables(gateway)["would_hold_back"]
-            return [row for row in rows if row not in recorded["would_hold_back"]]
+            return [row for row in rows if row not in expected["tables"]["would_hold_back"]]
 
         rows = until("the row of the duplicate", new_rows)
         assert rows == [["watched", "303 /thanks/…", "201", 1]], rows
@@ -192,6 +200,7 @@ def check(ledger: Ledger) -> None:
         misses_a_secret(ledger)
         rolls_back(ledger)
     reads_all(ledger, expected)
+    names_the_watched_response(ledger, expected)
     # PostgreSQL and Redis store the same value. Their clocks differ from ours, so it expires much later.
     if isinstance(ledger.store, Etcd):
         ends_the_window(ledger, expected)
@@ -203,6 +212,7 @@ def check(ledger: Ledger) -> None:
         target.command("import", export=exports.join(frames))
         keeps_paid_orders(target, now)
         reads_all(target, expected)
+        names_the_watched_response(target, expected)
 
 
 def main(action: str, binary: str, name: str) -> None:
