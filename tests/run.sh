@@ -11,7 +11,7 @@
 #   tests/run.sh --times [ARGUMENTS]              also prints the time of each test
 #
 # As root on Debian, it installs the packages of servers/install.sh. The tests of Traefik need `traefik`
-# or `micromamba` on the PATH; otherwise the last line says that they did not run. Node.js 20 or later
+# or `micromamba` on the PATH; otherwise the last line says that they did not run. Node.js 26 or later
 # must be on the PATH, or comes through micromamba.
 #
 # The scripts in tests/servers list the settings of the servers. To use servers that

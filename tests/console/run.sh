@@ -40,7 +40,7 @@ mapfile -t typed < <(grep -rlx '// @ts-check' examples/orders src/admin/console 
 modules=$tools/$name/node_modules
 cp "$packages/eslint.config.mjs" "$tools/$name"
 "$modules/.bin/eslint" --config "$tools/$name/eslint.config.mjs" "${typed[@]}" tests/sdk/recipes/*.mjs
-"$modules/.bin/tsc" --allowJs --noEmit --strict --skipLibCheck --target es2023 --module preserve \
+"$modules/.bin/tsc" --allowJs --noEmit --strict --skipLibCheck --target esnext --module preserve \
   --typeRoots "$modules/@types" --types node "${typed[@]}"
 ok "eslint and tsc: ${#typed[@]} files"
 

@@ -16,7 +16,7 @@ declare -A packages=(
   [kubelet]=kubernetes-node=1.34
   [kubectl]=kubernetes-client=1.34
   [helm]=kubernetes-helm=4.2
-  ["--node"]=nodejs=20
+  ["--node"]=nodejs=26
 )
 
 if found=$(command -v -- "$1"); then
@@ -25,7 +25,7 @@ if found=$(command -v -- "$1"); then
 fi
 . tests/tools/common.sh
 trap 'rm -rf -- "$work"' EXIT
-command -v micromamba >/dev/null || cannot_run "put ${1/--node/Node.js 20 or later with npm,} or micromamba on the PATH"
+command -v micromamba >/dev/null || cannot_run "put ${1/--node/Node.js 26 or later with npm,} or micromamba on the PATH"
 name=${packages[$1]/=/-}
 create() { micromamba create --quiet --yes --prefix ./root --override-channels --channel conda-forge "$1"; }
 if [[ $1 == --node ]]; then

@@ -40,9 +40,9 @@ class Attempt {
   wire = new Lock();
   /** @type {Set<Promise<unknown>>} */
   pending = new Set();
-  #finish = () => {};
-  /** @type {Promise<void>} */
-  done = new Promise((resolve) => (this.#finish = resolve));
+  /** @type {PromiseWithResolvers<void>} */
+  #ending = Promise.withResolvers();
+  done = this.#ending.promise;
 
   /**
    * @param {object} source the pool
@@ -64,7 +64,7 @@ class Attempt {
 
   close() {
     this.closed = true;
-    this.#finish();
+    this.#ending.resolve();
   }
 
   /** @type {(config: any, values?: any[]) => Promise<pg.QueryResult>} */
@@ -264,4 +264,6 @@ class Loan extends EventEmitter {
   }
 }
 
-module.exports = { Attempt, Loan };
+// One by one, because only then does TypeScript export a class as a type, too.
+exports.Attempt = Attempt;
+exports.Loan = Loan;

@@ -26,16 +26,15 @@ class Lock {
   /** @returns {Promise<() => void>} the function that unlocks */
   take() {
     this.users++;
-    return new Promise((grant) => {
-      const before = this.#last;
-      this.#last = new Promise((pass) => {
-        const unlock = () => {
-          this.users--;
-          pass();
-        };
-        before.then(() => grant(unlock));
-      });
-    });
+    const before = this.#last;
+    /** @type {PromiseWithResolvers<void>} */
+    const unlocked = Promise.withResolvers();
+    this.#last = unlocked.promise;
+    const unlock = () => {
+      this.users--;
+      unlocked.resolve();
+    };
+    return before.then(() => unlock);
   }
 
   /**
