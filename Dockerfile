@@ -17,7 +17,7 @@
 #
 # To arrange the program by a profile, like a release, run packaging/build.sh first, and add
 # `--build-arg RUSTFLAGS=-Cprofile-use=/build/oncegate.profdata`.
-ARG BUILDER=rust:1.95-slim-bookworm
+ARG BUILDER=rust:1.100-slim-bookworm
 ARG RUNTIME=debian:bookworm-slim
 
 FROM ${BUILDER} AS build

@@ -45,13 +45,13 @@ jobs:
     timeout-minutes: 90
     # As root on Debian, the steps install what they need.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # Tests leave killed servers for an init process to reap, and create namespaces.
       # Their servers keep data in /dev/shm if it is large enough, because a slow disk makes leases lapse.
       options: --init --privileged --tmpfs /dev/shm:rw,exec,size=9g
     env:
       # The image's own compiler, so that a new lint fails no pull request.
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
       STEPS: ${{ matrix.steps }}
       # For the step `elections`. Its larger size needs more disk than a runner has.
       SIZES: 100000
@@ -59,7 +59,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      # For the programs that Debian 12 lacks, such as Node.js 20.
+      # For the programs that Debian 12 lacks, such as Node.js 26.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

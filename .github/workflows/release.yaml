@@ -40,17 +40,17 @@ jobs:
     # The container of ci.yaml. As root on Debian, the scripts install what they need.
     # The Debian package needs the C library of this image, or a newer one.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The benchmarks leave servers for an init process to reap, and files.sh installs a small Debian.
       options: --init --privileged
     env:
       # The image's own compiler, instead of the newest. The profile must fit the compiler of the Dockerfile.
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      # For helm and Node.js 20, which Debian 12 lacks.
+      # For helm and Node.js 26, which Debian 12 lacks.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -9,7 +9,7 @@ from pathlib import Path
 from common import run
 from counter import CLOCK_CALLS, Window
 
-ALLOCATION = re.compile(r"mi_(m|z|re)alloc_aligned")
+ALLOCATION = re.compile(r"mi_w?(m|z|re)alloc(_small|_aligned)?")
 # With the libraries, these are the helpers: the allocator, what grows a `Vec`, and the PLT, which
 # has no symbol and follows `_fini`.
 HELPER = re.compile(r"_fini$|_?mi_|.*__rust_(de|re)?alloc|<?alloc::raw_vec::")

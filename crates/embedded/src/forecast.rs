@@ -30,7 +30,7 @@ type Label = (u64, f64, f64, f64);
 
 pub(super) fn write_label(core: &Core) {
     let Some(space) = core.store.space() else { return };
-    let label = label(core).and_then(|label| postcard::to_stdvec(&label).ok());
+    let label = label(core).and_then(|label| postcard::to_vec(&label).ok());
     space.label(FORECAST_LABEL, &label.unwrap_or_default());
 }
 

@@ -27,7 +27,7 @@ pub(super) fn write_label(core: &Core) {
             secrets.add(&record, core.now());
         }
     }
-    if let Ok(label) = postcard::to_stdvec(&secrets) {
+    if let Ok(label) = postcard::to_vec(&secrets) {
         space.label(LABEL, &label);
     }
 }

@@ -65,7 +65,7 @@ impl Watch for Embedded {
             let key = key_of(&day);
             let Snapshot { claim, value } = snapshot(&self.core, key).await?;
             // A restart on the same day counts under another name.
-            let mut all = value.as_ref().map(|it| counts_in(&it.stored)).unwrap_or_default();
+            let mut all = value.as_ref().map_or_default(|it| counts_in(&it.stored));
             all.insert(gateway, counts);
             let record = record_of_counts(&all, self.core.next_token(), self.core.now());
             self.store(key, claim, value.and_then(|value| value.place), record).await

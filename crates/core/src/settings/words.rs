@@ -1,5 +1,7 @@
 //! Helpers for messages: quotes, lists, and suggestions for misspelled words.
 
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
+
 pub(super) use super::meant::meant;
 use super::secrets;
 
@@ -45,8 +47,11 @@ pub(super) fn visible_character(c: char) -> Vec<char> {
     ) {
         return c.escape_unicode().collect();
     }
-    // An accent is only visible behind a letter.
-    String::from_iter(['a', c]).escape_debug().skip(1).collect()
+    // `escape_debug` would also escape accents, and the vowels of scripts like Thai.
+    if c.general_category_group() == GeneralCategoryGroup::Mark {
+        return vec![c];
+    }
+    c.escape_debug().collect()
 }
 
 /// Whether an editor shows nothing for `c`, or what looks like a plain space.
@@ -92,7 +97,8 @@ mod tests {
     fn control_characters_and_invisible_ones_are_escaped() {
         assert_eq!(visible("a\nb\u{1b}[1m"), "a\\nb\\u{1b}[1m");
         assert_eq!(visible("\u{202e}x\u{200b}\u{feff}"), "\\u{202e}x\\u{200b}\\u{feff}");
-        for plain in ["é", "e\u{301}", "支払い 🦀", r#"'a' "b" \c"#] {
+        for plain in ["é", "e\u{301}", "支払い 🦀", "ชำระเงิน", r#"'a' "b" \c"#]
+        {
             assert_eq!(visible(plain), plain);
         }
     }

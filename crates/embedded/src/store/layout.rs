@@ -123,7 +123,7 @@ impl Identity {
     }
 
     pub(super) fn write(&self, transaction: &WriteTransaction) -> Result<(), redb::Error> {
-        let mut row = postcard::to_stdvec(self).expect("a vector grows as needed");
+        let mut row = postcard::to_vec(self).expect("a vector grows as needed");
         row.extend(self.is_indexed.then_some(INDEXED));
         transaction.open_table(IDENTITY)?.insert(ROW, &row[..])?;
         Ok(())

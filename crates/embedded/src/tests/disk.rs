@@ -9,7 +9,7 @@ use std::{
 };
 
 use oncegate_core::domain::ClockControl;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use crate::store::file::{Opener, Purpose};
 
@@ -201,29 +201,29 @@ impl Write {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state().contents.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let state = self.state();
         state.check()?;
         let offset = usize::try_from(offset).unwrap();
         let bytes = state.contents.get(offset..offset + out.len());
-        out.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(bytes.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
-        self.state().write(Write::Length(usize::try_from(length).unwrap()))
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
+        Ok(self.state().write(Write::Length(usize::try_from(length).unwrap()))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.state().sync()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.state().sync()?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
-        self.state().write(Write::Bytes { offset, data: data.to_vec() })
+        Ok(self.state().write(Write::Bytes { offset, data: data.to_vec() })?)
     }
 }

@@ -14,7 +14,7 @@ use oncegate_ledger::{
     Begin, Hold, Ledger, LedgerError, Severity,
     suite::requests::{COMPLETED, answer, completed, owner, request, unknown},
 };
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use sha2::{Digest, Sha256};
 use tokio::task::JoinSet;
 
@@ -137,11 +137,11 @@ impl Volume for Small {
 
 /// The engine reads and writes from the start of a page, except in its header.
 impl StorageBackend for Small {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state().length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let (state, skipped) = (self.state(), usize::try_from(offset % PAGE).unwrap());
         for (page, out) in (offset / PAGE..).zip(out.chunks_mut(4096)) {
             match state.pages.get(&page) {
@@ -152,24 +152,24 @@ impl StorageBackend for Small {
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut state = self.state();
         if state.cannot_lengthen && length > state.length {
             if state.is_greedy {
                 state.others += state.free();
             }
-            return Err(io::ErrorKind::StorageFull.into());
+            return Err(io::Error::from(io::ErrorKind::StorageFull).into());
         }
         state.length = length;
         state.pages.split_off(&length.div_ceil(PAGE));
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let (mut state, skipped) = (self.state(), usize::try_from(offset % PAGE).unwrap());
         for (page, data) in (offset / PAGE..).zip(data.chunks(4096)) {
             if !state.pages.contains_key(&page) {

@@ -117,7 +117,7 @@ impl Codec {
     ) -> Vec<u8> {
         let summary = self.has_summary.then(|| readable::of_intent(intent, ended_at));
         let preamble = (None, false, intent.fingerprint.outline, intent.origin.trace);
-        let annex = intent.annex.as_deref().map(Annex::text).unwrap_or_default();
+        let annex = intent.annex.as_deref().map_or_default(Annex::text);
         let value = wire::Value::of_intent(intent, &annex, ended_at);
         encode(summary.as_ref(), &value, preamble, !annex.is_empty())
     }
@@ -239,6 +239,7 @@ fn encode(
     if let Some(trace) = trace {
         traced::add(trace, &mut bytes);
     }
-    postcard::to_extend(value, bytes)
-        .expect("a vector grows as needed, and every sequence knows its length")
+    postcard::to_extend(value, &mut bytes)
+        .expect("a vector grows as needed, and every sequence knows its length");
+    bytes
 }

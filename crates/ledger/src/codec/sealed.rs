@@ -134,7 +134,7 @@ impl AnswerSecrets {
         envelope.extend_from_slice(&secret.name);
         envelope.extend_from_slice(&salt);
         let head = PlainHead { reason: head::reason(response), headers: head::lines(response) };
-        let mut envelope = postcard::to_extend(&head, envelope).expect("a vector grows as needed");
+        postcard::to_extend(&head, &mut envelope).expect("a vector grows as needed");
         cipher.seal(Part::Head, &mut envelope, NAME_LENGTH + SALT_LENGTH);
         let mut sealed = response.bare();
         sealed.note(NoteKind::Sealed, envelope);

@@ -208,7 +208,7 @@ impl Intent<'_> {
         request: Option<ClientRequest<'_>>,
     ) -> Result<Stored, DecodeError> {
         let ended_at = self.ended_at.map(Timestamp::from_millis);
-        let (request, annex) = request.map(ClientRequest::into_domain).unwrap_or_default();
+        let (request, annex) = request.map_or_default(ClientRequest::into_domain);
         let intent = domain::Intent {
             attempt_id: self.attempt_id,
             attempt: self.attempt,

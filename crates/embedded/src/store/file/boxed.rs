@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use super::lock::Locked;
 use crate::store::reserve::{Reserve, is_full};
@@ -31,11 +31,11 @@ fn without_last_zeros(page: &[u8]) -> &[u8] {
 // === impl Boxed ===
 
 impl StorageBackend for Boxed {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         if let Some(reserve) = &self.reserve
             && let Some(trim) = &*reserve.trim.read()
             && let Some(page) = trim.pages.get(&offset)
@@ -48,7 +48,7 @@ impl StorageBackend for Boxed {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let Some(reserve) = &self.reserve else { return self.file.set_len(len) };
         if let Some(trim) = &mut *reserve.trim.write() {
             trim.has_grown = true;
@@ -57,19 +57,21 @@ impl StorageBackend for Boxed {
                 reserve.keeps_free_pages.store(true, Ordering::Relaxed);
             });
         }
-        reserve.spend(0, || self.file.set_len(len))
+        Ok(reserve.spend(0, || Ok(self.file.set_len(len)?))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         // A second sync could succeed without the pages that the first has lost.
         self.file.sync_data().inspect_err(|error| {
-            if let Some(reserve) = self.reserve.as_ref().filter(|_| is_full(error)) {
+            if let Some(reserve) = &self.reserve
+                && matches!(error, BackendError::Io(error) if is_full(error))
+            {
                 reserve.release(BYTES_FOR_SYNC, u64::MAX);
             }
         })
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let Some(reserve) = &self.reserve else { return self.file.write(offset, data) };
         let bytes = data.len() as u64;
         // The header at offset 0 is the only page that the engine writes in place.
@@ -84,10 +86,10 @@ impl StorageBackend for Boxed {
             }
             return Ok(());
         }
-        reserve.spend(bytes, || self.file.write(offset, data))
+        Ok(reserve.spend(bytes, || Ok(self.file.write(offset, data)?))?)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.file.close()
     }
 }

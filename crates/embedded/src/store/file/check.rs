@@ -10,7 +10,10 @@ use oncegate_ledger::transfer::marked::is_marked;
 use redb::{Builder, DatabaseError, ReadableDatabase, ReadableTableMetadata};
 use rustix::fs::{Access, access};
 
-use super::error::{OpenError, Trouble, refusal};
+use super::{
+    error::{OpenError, Trouble, refusal},
+    lock::for_reading,
+};
 use crate::store::layout::{FileKind, IDENTITY, INDEX, Identity, RULES};
 
 /// The state of the file, as a start would find it.
@@ -59,6 +62,7 @@ pub(crate) fn check(path: &Path) -> Result<Check, OpenError> {
 }
 
 fn read(path: &Path) -> Result<(), Trouble> {
+    let _lock = for_reading(path).map_err(|error| refusal(path.to_owned(), error.into()))?;
     let database = match Builder::new().open_read_only(path) {
         Ok(database) => database,
         Err(DatabaseError::RepairAborted) => return Err(redb::Error::RepairAborted.into()),
@@ -78,11 +82,12 @@ fn read(path: &Path) -> Result<(), Trouble> {
 /// no keys, or can't be read now.
 pub(crate) fn rules_of_keys(path: &Path) -> Option<Vec<u8>> {
     let read = || {
+        let _lock = for_reading(path).ok()?;
         let database = Builder::new().open_read_only(path).ok()?;
         let snapshot = database.begin_read().ok()?;
         let has_keys = !snapshot.open_table(INDEX).ok()?.is_empty().ok()?;
-        let rules = snapshot.open_table(IDENTITY).ok()?.get(RULES).ok()?;
-        let rules = rules.map(|text| text.value().to_vec()).unwrap_or_default();
+        let rules = snapshot.open_table(IDENTITY).ok()?.get_owned(RULES).ok()?;
+        let rules = rules.map_or_default(|text| text.value().to_vec());
         (has_keys || is_marked(&rules)).then_some(rules)
     };
     catch_unwind(AssertUnwindSafe(read)).ok().flatten()

@@ -15,8 +15,9 @@ use uuid::Uuid;
 pub(super) fn create(path: &Path) -> io::Result<()> {
     let draft = path.with_added_extension(format!("{}.new", Uuid::new_v4().simple()));
     let backend = FileBackend::new(options().create_new(true).open(&draft)?);
-    let made = backend
-        .and_then(|backend| Database::builder().create_with_backend(backend)?.close())
+    let made = Database::builder()
+        .create_with_backend(backend)
+        .and_then(Database::close)
         .map_err(io::Error::other)
         // Unlike a rename, a link never replaces the file of another process.
         .and_then(|()| match fs::hard_link(&draft, path) {

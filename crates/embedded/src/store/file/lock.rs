@@ -44,6 +44,14 @@ pub(crate) fn wait_until_free(path: &Path) -> io::Result<()> {
     File::open(path)?.lock()
 }
 
+/// Keeps writers away from the file until the result is dropped, or fails with `WouldBlock` if one has
+/// it. A reader needs this, because the storage engine's locks are of another kind, and don't see ours.
+pub(super) fn for_reading(path: &Path) -> io::Result<Locked> {
+    let file = File::open(path)?;
+    file.try_lock_shared()?;
+    Ok(Locked(file))
+}
+
 // === impl FileLock ===
 
 impl FileLock {

@@ -25,7 +25,7 @@ impl FileStore {
         let writer = self.writer();
         let database = writer.database.as_ref().ok_or(StoreError::Closed)?;
         catch_panic(|| {
-            let row = database.begin_read()?.open_table(IDENTITY)?.get(SOURCE)?;
+            let row = database.begin_read()?.open_table(IDENTITY)?.get_owned(SOURCE)?;
             Ok(row.and_then(|row| Uuid::from_slice(row.value()).ok()))
         })
     }

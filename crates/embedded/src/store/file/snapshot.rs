@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use oncegate_core::domain::KeyId;
-use redb::{Database, ReadableDatabase};
+use redb::{Database, ReadableDatabase, ReadableTable};
 
 use super::Snapshot;
 use crate::store::{
@@ -39,7 +39,7 @@ impl Snapshot {
         };
         let only_unknown = walk.kind == Some(Kind::Unknown);
         let table = if only_unknown { &self.unknown } else { &self.settled };
-        let mut range = table.range::<(u64, u64)>(walk.places(Place::to_row))?;
+        let mut range = table.range(walk.places(Place::to_row))?;
         while let Some(found) = walk.next(&mut range) {
             let (place, mut row) = found?;
             if only_unknown {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::domain::KeyId;
-use redb::{CompactionError, ReadableTable};
+use redb::{CompactionError, CompactionMode, ReadableTable};
 use rustix::fs::{XattrFlags, fsetxattr};
 
 use super::{FileStore, Snapshot, catch_panic, trim::trim};
@@ -46,7 +46,7 @@ impl Space for FileStore {
         let database = writer.database.as_mut().ok_or(StoreError::Closed)?;
         // The engine compacts only while nothing reads.
         self.publish(None);
-        let snapshot = catch_panic(|| match database.compact() {
+        let snapshot = catch_panic(|| match database.compact(CompactionMode::Balanced) {
             // An operator's long read only postpones the compaction.
             Ok(_) | Err(CompactionError::TransactionInProgress) => {
                 Snapshot::of(database, self.totals())

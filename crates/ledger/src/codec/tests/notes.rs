@@ -15,7 +15,7 @@ fn redirect(lines: &[(&'static str, &'static str)]) -> StoredResponse {
 }
 
 fn written(response: &StoredResponse) -> Vec<u8> {
-    postcard::to_extend(&head::lines(response), Vec::new()).unwrap()
+    postcard::to_vec(&head::lines(response)).unwrap()
 }
 
 fn read_back(response: &StoredResponse) -> StoredResponse {

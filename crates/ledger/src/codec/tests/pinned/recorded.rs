@@ -67,8 +67,8 @@ fn unpack(path: &Path) -> Vec<u8> {
 }
 
 fn from_hex(digits: &[u8]) -> Vec<u8> {
-    let byte = |pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
-    digits.chunks_exact(2).map(byte).collect()
+    let byte = |pair: &[u8; 2]| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
+    digits.as_chunks().0.iter().map(byte).collect()
 }
 
 /// Looks for each compact value, and then for the version that leads to it.
