@@ -1,7 +1,5 @@
 //! Checks the documentation against the code: links, shown configurations and the runbook.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 #[path = "documents/alerts.rs"]
 mod alerts;
 #[path = "documents/curl.rs"]

@@ -259,7 +259,7 @@ impl admin::Directory for Directory {
         let config = self.config.borrow();
         let route = config.routes.iter().find(|known| known.name == route);
         let rules = route.and_then(|route| route.idempotency.as_ref());
-        rules.map(|rules| Recovery::of(rules).suspended()).unwrap_or_default()
+        rules.map_or_default(|rules| Recovery::of(rules).suspended())
     }
 
     fn newest(&self, route: Option<&str>) -> Vec<KeyId> {
@@ -316,7 +316,7 @@ impl admin::Directory for Directory {
     fn routes(&self) -> Vec<RouteSummary> {
         let summary = |route: &Route| {
             let rules = route.idempotency.as_ref();
-            let parts = rules.map(|rules| rules.scope.parts()).unwrap_or_default();
+            let parts = rules.map_or_default(|rules| rules.scope.parts());
             RouteSummary {
                 name: route.name.clone(),
                 is_protected: rules.is_some(),

@@ -97,7 +97,7 @@ fn protection(rules: &Value, settings: &Protection) -> String {
     row("protected", protected)
         + &row("key", &key)
         + &row("caller", &caller)
-        + &rules["verifier"].as_str().map(|name| row("verifier", name)).unwrap_or_default()
+        + &rules["verifier"].as_str().map_or_default(|name| row("verifier", name))
         + &row("namespace", &words(&rules["namespace"]))
 }
 

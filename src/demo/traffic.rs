@@ -62,7 +62,7 @@ const PAYMENTS: &str = "/v1/payments";
 
 /// Sends until its future is dropped.
 pub(super) async fn run(gateway: SocketAddr) {
-    for number in 1.. {
+    for number in 1..=u64::MAX {
         // Failures are part of the traffic, and the console shows them.
         tokio::spawn(async move { Order { gateway, number, suffix: "" }.play().await.ok() });
         let half = u64::from(HALF_WAVE);

@@ -125,7 +125,7 @@ impl Ensemble {
             () = stop_requested(&mut signals) => Err("interrupted".into()),
         };
         let Err(reason) = deleted else { return Ok(ran?) };
-        let earlier = ran.err().map(|error| format!("{}\n", Chain(&error))).unwrap_or_default();
+        let earlier = ran.err().map_or_default(|error| format!("{}\n", Chain(&error)));
         Err(EnsembleError::Delete { earlier, servers, root, reason })
     }
 }

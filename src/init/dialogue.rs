@@ -116,7 +116,7 @@ impl Draft<'_> {
     fn upstream(&mut self, existing: Option<&Existing<'_>>) -> Result<String, InitError> {
         let (arguments, site) = (self.arguments, self.arguments.site());
         let is_new = site.health.is_some() || !site.more_upstreams.is_empty();
-        let names = existing.filter(|_| !is_new).map(Existing::upstreams).unwrap_or_default();
+        let names = existing.filter(|_| !is_new).map_or_default(Existing::upstreams);
         let text = format!("Where is your API? Write its URL, or one of: {}.", names.join(", "));
         let question = names.first().map_or(Question::UPSTREAM, |example| Question {
             text: &text,

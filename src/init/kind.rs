@@ -52,7 +52,7 @@ impl Kind {
     }
 
     pub(super) fn name(self) -> String {
-        self.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
+        self.to_possible_value().map_or_default(|it| it.get_name().to_owned())
     }
 
     /// By its name or its number.

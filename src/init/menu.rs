@@ -45,7 +45,7 @@ pub(super) fn choose(
     if let Some((flag, kind)) = named(arguments) {
         return match fitting::mistake(kind, arguments, has_api) {
             Some(mistake) => Err(InitError::Mistake { flag, mistake }),
-            None => Ok(Some(kind).filter(|_| !has_api)),
+            None => Ok((!has_api).then_some(kind)),
         };
     }
     let has_routes = has_api || !arguments.upstream.is_empty() && !arguments.path.is_empty();
@@ -90,7 +90,7 @@ fn asked(arguments: &Init, ask: Ask<'_>) -> Result<Option<Kind>, InitError> {
 fn menu() -> String {
     let values = Kind::value_variants().iter().filter_map(ValueEnum::to_possible_value);
     let rows = values.zip(1..).map(|(value, number)| {
-        let help = value.get_help().map(ToString::to_string).unwrap_or_default();
+        let help = value.get_help().map_or_default(ToString::to_string);
         format!("{number:>4}  {:<12}  {help}\n", value.get_name())
     });
     ["What gets paid twice?\n".to_owned()].into_iter().chain(rows).collect()

@@ -74,7 +74,7 @@ impl Next {
             private: file.with_file_name(FirstStore::PRIVATE),
             written: shell_word(&file.to_string_lossy()),
             start,
-            admin: admin.map(admin_option).unwrap_or_default(),
+            admin: admin.map_or_default(admin_option),
             target,
         }
     }

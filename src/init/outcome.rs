@@ -187,7 +187,7 @@ impl Outcome {
     }
 
     fn add_to_route(self, route: &str) -> String {
-        let resends = self.api_keeps_keys.map(resends).unwrap_or_default();
+        let resends = self.api_keeps_keys.map_or_default(resends);
         let settings = [
             (self.api_keeps_keys.is_some(), &*resends),
             (

@@ -201,7 +201,7 @@ fn judge<'a>(
 
 /// Whether no request with the declared key passes unprotected, and some pass.
 fn reads(route: &Route, rules: &Protection, operation: &Operation, key: &Key) -> bool {
-    let sources = rules.key_from.as_ref().map(KeySources::names).unwrap_or_default();
+    let sources = rules.key_from.as_ref().map_or_default(KeySources::names);
     let header = key.header.iter().map(|name| rules.header == **name);
     // A route can have its own names for placeholders.
     let mut placeholders = route.matching.paths.iter().flat_map(PathPattern::placeholders);

@@ -282,7 +282,7 @@ fn choose(candidates: &[Candidate]) -> Declared {
         }
     });
     let unreadable = candidates.iter().find_map(|it| it.as_ref().err()).cloned();
-    let Some(mut key) = key else { return unreadable.map(Declared::from).unwrap_or_default() };
+    let Some(mut key) = key else { return unreadable.map_or_default(Declared::from) };
     key.max_length = key.max_length.map(|length| length.clamp(1, IdempotencyKey::MAX_LENGTH));
     let remark = candidates
         .iter()

@@ -116,7 +116,7 @@ impl Operation {
 
     /// Of two templates that match a request, the one with more fixed text wins, from left to right.
     pub(crate) fn precision(&self) -> Vec<usize> {
-        self.pattern.as_ref().map(|it| fixed_lengths(&it.example())).unwrap_or_default()
+        self.pattern.as_ref().map_or_default(|it| fixed_lengths(&it.example()))
     }
 
     /// The same for its path as the file has it.

@@ -171,6 +171,6 @@ fn certificates(Settings { name, tls, .. }: &Settings) -> Result<Reloaded<Client
     let section = format!("verifiers.{name}.tls").into();
     let system = Files { section, side: Side::Client, ca: None, identity: None };
     let files = tls.as_ref().map_or(&system, |tls| &tls.files);
-    let min_version = tls.as_ref().map(|tls| tls.min_version).unwrap_or_default();
+    let min_version = tls.as_ref().map_or_default(|tls| tls.min_version);
     Reloaded::new(files.load()?, move |contents| client_config(contents, min_version))
 }

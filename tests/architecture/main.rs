@@ -1,7 +1,5 @@
 //! Checks the code against the map in `docs/internals/architecture.md`: who may use whom, and where things belong.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 mod dependencies;
 mod imports;
 mod tokens;

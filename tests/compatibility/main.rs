@@ -1,5 +1,4 @@
 //! Checks this build against recordings of the releases. `README.md` says how they are made.
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 mod layer_settings;
 

@@ -2,8 +2,6 @@
 //!
 //! `UPDATE_EXPECTED=1` rewrites the texts; review the difference.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 mod dangers;
 mod risks;
 

@@ -1,5 +1,4 @@
 //! Tests of the real binary over real sockets. They count what the upstream executed.
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod addresses;
 mod admin_tls;

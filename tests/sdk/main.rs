@@ -2,7 +2,6 @@
 //! finds lost payments in a real API.
 //!
 //! Run them with `tests/sdk/run.sh`, which installs what they need.
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod breaker;
 mod payments;

@@ -24,8 +24,6 @@
 //! A run prints the share of its seeds that reach each rare branch, and that use each excuse. With 10,000 seeds or
 //! more, it fails if it misses a rare branch, or if under 5 % of the lossy seeds reach the late merge.
 
-#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic and print")]
-
 mod each_request;
 mod engine;
 mod pause;

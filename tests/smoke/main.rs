@@ -1,7 +1,5 @@
 //! Runs the scripts of this folder, the demo's tour and the manual's first pages.
 
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
-
 mod demo;
 mod ensemble;
 mod pages;

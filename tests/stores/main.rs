@@ -1,5 +1,4 @@
 //! Tests real gateways with real PostgreSQL, Redis and etcd. The upstream counts executions.
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 /// Makes one test for each store from each function that takes a [`support::Kind`].
 macro_rules! on_each_store {

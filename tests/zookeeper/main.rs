@@ -1,5 +1,4 @@
 //! Tests real gateways with a real ensemble of three servers. The upstream counts executions.
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test may panic")]
 
 mod support;
 

@@ -59,7 +59,7 @@ impl FromRequestParts<Api> for PathKey {
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Problem> {
         // `Path` rejects text that isn't UTF-8 with an error of its own. It isn't a key id either.
         let id = Path::<String>::from_request_parts(parts, api).await;
-        let id = id.map(|Path(id)| id).unwrap_or_default();
+        let id = id.map_or_default(|Path(id)| id);
         if let Ok(key) = id.parse() {
             return Ok(Self(key));
         }

@@ -48,7 +48,7 @@ pub(super) const NO_KEYS: &str = "no keys";
 
 /// Formats a list of keys.
 pub(super) fn keys(page: &Value) -> String {
-    let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let keys = page["keys"].as_array().map_or_default(Vec::as_slice);
     let lines = if keys.is_empty() { vec![NO_KEYS.to_owned()] } else { rows(keys, &COLUMNS) };
     lines.join("\n") + "\n"
 }

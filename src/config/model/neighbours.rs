@@ -15,7 +15,7 @@ impl Config {
         let route = self.routes.iter().find(|it| is_new(it));
         let own = route.filter(|it| !self.upstream_of(it).rewrite.names_endpoint);
         let text = own.and_then(|it| self.refused_beside(it, it.matching.paths.first()?));
-        text.map(|text| format!("note: {text}\n")).unwrap_or_default()
+        text.map_or_default(|text| format!("note: {text}\n"))
     }
 
     /// Two sentences about the addresses that a `path` of the `route` takes from the API. `None` if

@@ -10,7 +10,7 @@ use crate::config::model::{Config, identity_changes};
 const MAX_NAMED: usize = 3;
 
 pub(super) fn refuse(file: &Value<'_>, config: &Config) {
-    let fields = file.get("routes").map(|routes| routes.items()).unwrap_or_default();
+    let fields = file.get("routes").map_or_default(|routes| routes.items());
     for ((keyed, path), (first, method)) in config.shadows().into_iter().take(MAX_DIAGNOSTICS + 1) {
         if let Some(matching) = fields[keyed].get("match") {
             let paths = matching.get(config.routes[keyed].matching.path_field());
@@ -133,5 +133,5 @@ fn explain(
 /// The value at `path` below `field`, as written in the file.
 fn written(field: &Value<'_>, path: &[&str]) -> String {
     let value = path.iter().try_fold(field.clone(), |value, key| value.get(key));
-    value.map(|value| value.shown().trim_matches('`').to_owned()).unwrap_or_default()
+    value.map_or_default(|value| value.shown().trim_matches('`').to_owned())
 }

@@ -54,7 +54,7 @@ pub(super) fn read(
     let routes = file.get("routes");
     let settings = upstreams.as_ref().and_then(Option::as_deref);
     let routes = routes.and_then(|routes| {
-        let lease = ledger.as_ref().map(Ledger::longest_lease).unwrap_or_default();
+        let lease = ledger.as_ref().map_or_default(Ledger::longest_lease);
         let verifiers: Option<Vec<_>> =
             verifiers.as_ref().map(|all| all.iter().cloned().map(RouteVerifier::new).collect());
         routes::read(&routes, &names.unwrap_or_default(), settings, verifiers.as_deref(), lease)

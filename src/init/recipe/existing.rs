@@ -122,7 +122,7 @@ impl<'a> Existing<'a> {
 
     /// Whether the file has another upstream than that of the `recipe`.
     pub(crate) fn has_other_upstream(&self, recipe: &Recipe) -> bool {
-        let new = recipe.load(self.environment).map(|it| it.config.upstreams).unwrap_or_default();
+        let new = recipe.load(self.environment).map_or_default(|it| it.config.upstreams);
         self.setup.upstreams.iter().any(|old| !new.iter().any(|new| can_stand_for(old, new)))
     }
 

@@ -29,6 +29,6 @@ pub(crate) fn without_breaker(text: &str) -> String {
 
 /// Adds the setting of a `health` check to a file that [`has_timeouts`].
 pub(super) fn with_health(text: &str, health: Option<String>) -> String {
-    let health = health.map(|it| format!(", {it}")).unwrap_or_default();
+    let health = health.map_or_default(|it| format!(", {it}"));
     text.replace(TIMEOUTS, &format!("{health}{TIMEOUTS}"))
 }

@@ -54,7 +54,7 @@ impl Routes {
             .iter()
             .any(|it| it.matching.covers(&matching) && matching.covers(&it.matching))
         {
-            let path = matching.paths.first().map(|it| cite(it.text())).unwrap_or_default();
+            let path = matching.paths.first().map_or_default(|it| cite(it.text()));
             return Err(format!("{path} has the same requests as an earlier path; leave it out"));
         }
         let text = recipe.text[recipe.first_route()].to_owned();

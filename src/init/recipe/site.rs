@@ -179,7 +179,7 @@ listen:
 
     /// The value of an upstream, with more `settings`.
     pub(super) fn upstream(&self, url: &str, settings: &str) -> String {
-        let health = self.health().map(|it| format!(", {it}")).unwrap_or_default();
+        let health = self.health().map_or_default(|it| format!(", {it}"));
         let keep = if self.keeps_forwarded { KEEP } else { "" };
         let fresh = if url.to_ascii_lowercase().starts_with("http://") { FRESH } else { "" };
         format!("{{ endpoints: {}{settings}{keep}{fresh}{health} }}", self.endpoints(url))

@@ -67,7 +67,7 @@ impl<B: Body<Error: Into<BoxError>>> Body for Answer<B> {
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.as_ref().map(Body::size_hint).unwrap_or_default()
+        self.body.as_ref().map_or_default(Body::size_hint)
     }
 }
 

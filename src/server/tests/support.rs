@@ -327,7 +327,7 @@ impl Echo {
         }
         if let Some(length) = target.strip_prefix("/broken/") {
             let bytes = Bytes::from(vec![b'x'; length.parse().unwrap()]);
-            let parts = Some(Ok(bytes)).filter(|_| length != "0").into_iter();
+            let parts = (length != "0").then_some(Ok(bytes)).into_iter();
             return response.body(Parts(parts.chain([Err("broken".into())]).collect())).unwrap();
         }
         if target == "/large" {

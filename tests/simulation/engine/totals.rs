@@ -81,6 +81,6 @@ impl Totals {
 
     fn tally(&self, name: &str) -> Tally {
         let found = self.tallies.iter().find(|((_, own), _)| *own == name);
-        found.map(|(_, tally)| *tally).unwrap_or_default()
+        found.map_or_default(|(_, tally)| *tally)
     }
 }

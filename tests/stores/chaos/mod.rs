@@ -13,7 +13,6 @@
 //!
 //! Without `ONCEGATE_TEST_TRUST`, PostgreSQL and Redis replicate asynchronously. So if a gateway was killed during
 //! a failover or in the 12 seconds before it, the test allows `accept-loss`, after which lost keys can run again.
-#![expect(clippy::print_stdout, reason = "the counts are this test's second outcome")]
 
 mod book;
 mod clients;

@@ -7,7 +7,6 @@ pub struct Dice(u64);
 
 impl Dice {
     /// Uses the seed in `ONCEGATE_TEST_SEED`, or a new one. A failed test shows it.
-    #[expect(clippy::print_stdout, reason = "a failed test shows its output")]
     pub fn new() -> Self {
         let seed = std::env::var("ONCEGATE_TEST_SEED")
             .map_or_else(|_| uuid::Uuid::new_v4().as_u64_pair().0, |seed| seed.parse().unwrap());

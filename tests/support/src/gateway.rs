@@ -411,7 +411,6 @@ impl Gateway {
 }
 
 impl Drop for Gateway {
-    #[expect(clippy::print_stderr, reason = "a failed test shows its output")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("the last lines of a gateway's log:\n{}", self.log.end());

@@ -25,7 +25,6 @@ pub(crate) use self::{
 };
 
 /// Prints a figure, for runs with `--nocapture`.
-#[expect(clippy::print_stdout, reason = "figures are this test run's second outcome")]
 pub(crate) fn show(figure: &str) {
     println!("{figure}");
 }

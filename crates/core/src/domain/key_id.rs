@@ -91,7 +91,7 @@ impl fmt::Display for KeyId {
     /// 64 lower-case hex digits.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut digits = [0; 64];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
+        for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(self.0) {
             pair[0] = HEX[usize::from(byte >> 4)];
             pair[1] = HEX[usize::from(byte & 15)];
         }
@@ -111,7 +111,7 @@ impl FromStr for KeyId {
     fn from_str(text: &str) -> Result<Self, NotKeyId> {
         let digits: &[u8; 64] = text.as_bytes().try_into().map_err(|_| NotKeyId)?;
         let mut bytes = [0; 32];
-        for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+        for (byte, pair) in bytes.iter_mut().zip(digits.as_chunks::<2>().0) {
             let digit = |at: usize| char::from(pair[at]).to_digit(16).ok_or(NotKeyId);
             *byte = u8::try_from(digit(0)? << 4 | digit(1)?).map_err(|_| NotKeyId)?;
         }

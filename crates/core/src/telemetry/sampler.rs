@@ -31,7 +31,7 @@ impl LogSampler {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let now = now.duration_since(self.started).as_secs();
         let postpone = |due: u64| (due <= now).then_some(now + INTERVAL.as_secs());
-        self.due.fetch_update(Ordering::Relaxed, Ordering::Relaxed, postpone).ok()?;
+        self.due.try_update(Ordering::Relaxed, Ordering::Relaxed, postpone).ok()?;
         Some(self.requests.swap(0, Ordering::Relaxed))
     }
 }

@@ -25,7 +25,7 @@ fn names(der: &CertificateDer<'_>) -> Option<CertificateNames> {
     let certificate = Certificate::from_der(der).ok()?;
     let certificate = certificate.tbs_certificate();
     let alternatives = certificate.get_extension::<SubjectAltName>().ok()?;
-    let alternatives = alternatives.map(|(_, names)| names.0).unwrap_or_default();
+    let alternatives = alternatives.map_or_default(|(_, names)| names.0);
     let mut names = CertificateNames::default();
     for name in &alternatives {
         match name {

@@ -157,7 +157,7 @@ impl Transport<'_> {
 
 /// Describes a broken connection. `hint` is from [`Transport::hint`], until the first answer.
 pub(super) fn broken(host: &str, error: &(dyn Error + 'static), hint: Option<&str>) -> StoreError {
-    let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+    let hint = hint.map_or_default(|hint| format!("; {hint}"));
     StoreError::Unavailable(format!("{host}: {}{hint}", Chain(error)))
 }
 

@@ -205,7 +205,7 @@ impl Agreement {
         let compare = |route: &'a RouteRules, old: &MatchIndex, count: usize| {
             // The keys of a retired route belong to a former one.
             let keys = route.new_keys()?;
-            let changes = by_name.get(&route.name).map(|now| keys.changes(now)).unwrap_or_default();
+            let changes = by_name.get(&route.name).map_or_default(|now| keys.changes(now));
             let keyed = route.keyed(keys);
             let successors = successors_of(&keyed, old, count, &new_index).into_iter();
             let successors = successors.map(|index| {

@@ -130,7 +130,7 @@ fn request(
     is_caller_over_limit: bool,
 ) -> Begin {
     // An alias is never probed or resent, so its intent needs no copy of the request.
-    let keyed = Some(call).filter(|_| !current.is_alias());
+    let keyed = (!current.is_alias()).then_some(call);
     Begin {
         key: call.key,
         subject: Arc::clone(&call.subject),

@@ -163,8 +163,8 @@ impl Counters {
 
 /// The scope's counter in each row. A scope is a digest, so its bytes are random already.
 fn columns(scope: &Scope) -> impl Iterator<Item = usize> {
-    let pairs = scope.as_bytes().chunks_exact(2);
-    pairs.map(|pair| usize::from(u16::from_be_bytes([pair[0], pair[1]])) % COLUMNS)
+    let (pairs, _) = scope.as_bytes().as_chunks();
+    pairs.iter().map(|&pair| usize::from(u16::from_be_bytes(pair)) % COLUMNS)
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(super) async fn annex(
     }
     // On a route of orders, the intent must record that this key names no order.
     let is_client_key = kind == KeyKind::Client && KeyKind::of_route(settings) == KeyKind::Order;
-    let probe = Some(&recovery.probe).filter(|_| kind != KeyKind::Content);
+    let probe = (kind != KeyKind::Content).then_some(&recovery.probe);
     let sighting =
         probe.and_then(|probe| unseen(call, is_in_sources, references.as_ref(), probe, settings));
     let references =

@@ -47,7 +47,7 @@ impl<'a> Passed<'a> {
     pub fn of<B: Body>(frame: Option<&'a Result<Frame<Bytes>, B::Error>>, body: &B) -> Self {
         match frame {
             Some(Ok(frame)) => Self::Piece {
-                data: frame.data_ref().map(|data| &data[..]).unwrap_or_default(),
+                data: frame.data_ref().map_or_default(|data| &data[..]),
                 is_last: frame.is_trailers() || body.is_end_stream(),
             },
             Some(Err(_)) => Self::Error,

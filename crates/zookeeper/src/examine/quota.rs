@@ -139,7 +139,7 @@ async fn find(client: &Client, root: &str) -> Result<(Vec<Quota>, bool), Request
 
 async fn text(client: &Client, path: &str, name: &str) -> Result<String, RequestError> {
     let node = client.get(&format!("{QUOTAS}{path}/{name}")).await?;
-    Ok(node.map(|node| String::from_utf8_lossy(&node.data).into_owned()).unwrap_or_default())
+    Ok(node.map_or_default(|node| String::from_utf8_lossy(&node.data).into_owned()))
 }
 
 /// Reads a text like `count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=50`, in which -1 is none.

@@ -100,7 +100,7 @@ pub(crate) async fn adopt(
         Err(MovedError::Missing) => None,
         read => Some(read.map_err(unread)?),
     };
-    let old = node.as_ref().map(|node| node.moved.clone()).unwrap_or_default();
+    let old = node.as_ref().map_or_default(|node| node.moved.clone());
     if old.store.is_some_and(|id| id != owner.store) {
         let reason = "its records are in another store; correct ledger.records.postgres";
         return Err(RecordsError::Refused(reason.to_owned()));

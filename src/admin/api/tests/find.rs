@@ -97,7 +97,7 @@ impl Failing {
         &'a self,
         ask: impl FnOnce(&'a dyn Operator) -> BoxFuture<'a, Result<T, E>>,
     ) -> BoxFuture<'a, Result<T, E>> {
-        match self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1)) {
+        match self.1.try_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1)) {
             Ok(_) => ask(&*self.0),
             Err(_) => Box::pin(ready(Err(LedgerError::SessionLost.into()))),
         }

@@ -44,7 +44,7 @@ pub(in crate::cli::keys) fn write_with_results(page: &Value) -> String {
     const INFALLIBLE: &str = "rows of text and of equal length are written to memory";
     let facts = [&FACTS[..], &[RESULT]].concat();
     let mut writer = Writer::from_writer(Vec::new());
-    let keys = page["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let keys = page["keys"].as_array().map_or_default(Vec::as_slice);
     let references = keys.iter().filter_map(|key| key["references"].as_object());
     let references: BTreeSet<&String> = references.flat_map(|it| it.keys()).collect();
     let mut titles = titles(&facts, references.iter().copied());
@@ -79,7 +79,7 @@ pub(in crate::cli::keys) fn fixed_cells(key: &Summary, facts: &[Fact]) -> Vec<St
 }
 
 pub(in crate::cli::keys) fn cell(fact: Option<&Value>) -> String {
-    fact.filter(|it| !it.is_null()).map(|it| as_text(&word(it))).unwrap_or_default()
+    fact.filter(|it| !it.is_null()).map_or_default(|it| as_text(&word(it)))
 }
 
 /// Keeps a spreadsheet from running or rounding a value that a client chose. In many locales, a

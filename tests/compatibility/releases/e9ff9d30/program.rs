@@ -141,7 +141,7 @@ async fn the_layer_refuses_other_key_rules_than_the_release_stored() {
         ] {
             let allowed = same.clone().set("allow", "scope-authorization");
             let other = allowed.set(setting, value).build().await;
-            let refusal = other.err().map(|error| error.to_string()).unwrap_or_default();
+            let refusal = other.err().map_or_default(|error| error.to_string());
             assert!(refusal.contains("rebind"), "{ledger}, {setting}: {refusal}");
         }
         same.build().await.unwrap().shutdown().await.unwrap();

@@ -212,8 +212,7 @@ impl fmt::Display for KeySources {
 /// Key ids depend on this form, so it never changes. Operators type it to look a key up.
 fn join(parts: &[Option<IdempotencyKey>]) -> Result<IdempotencyKey, KeyError> {
     let escaped = |part: &IdempotencyKey| part.as_str().replace('%', "%25").replace('/', "%2F");
-    let parts: Vec<_> =
-        parts.iter().map(|it| it.as_ref().map(escaped).unwrap_or_default()).collect();
+    let parts: Vec<_> = parts.iter().map(|it| it.as_ref().map_or_default(escaped)).collect();
     IdempotencyKey::from_content(&parts.join("/"), AcceptedKeys::ANY)
 }
 

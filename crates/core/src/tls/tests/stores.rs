@@ -62,7 +62,7 @@ async fn refusal_in(days: i64, ca: Option<&Path>, check: &NameCheck, server: &Si
             TlsAcceptor::from(Arc::new(server)).accept(far)
         );
         let trouble = connected.err().map(|error| advice.store_tls(rustls_error(&error).unwrap()));
-        refusals.push(trouble.map(|trouble| trouble.to_string()).unwrap_or_default());
+        refusals.push(trouble.map_or_default(|trouble| trouble.to_string()));
     }
     assert_eq!(refusals[0].is_empty(), refusals[1].is_empty(), "{refusals:?}");
     refusals.remove(0)

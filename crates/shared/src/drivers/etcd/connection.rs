@@ -187,7 +187,7 @@ impl Keys {
             for ((_, indexed), row) in page.iter_mut().zip(read(link, &reads).await?) {
                 // Only a delete from outside leaves an entry without its row. The empty value
                 // makes the row unreadable, and keeps the page full.
-                indexed.value = row.map(|row| row.value).unwrap_or_default();
+                indexed.value = row.map_or_default(|row| row.value);
             }
         }
         Ok(page)

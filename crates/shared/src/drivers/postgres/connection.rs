@@ -60,7 +60,7 @@ impl Connection {
 
     /// Explains the error of a statement. Leaves the server, unless the error would follow.
     fn failed(&mut self, error: &Error) -> StoreError {
-        let host = &self.open.as_ref().map(|open| open.host.clone()).unwrap_or_default();
+        let host = &self.open.as_ref().map_or_default(|open| open.host.clone());
         let failed = match error.as_db_error().map(|said| (said.code(), said)) {
             Some((&SqlState::INVALID_SCHEMA_NAME | &SqlState::UNDEFINED_TABLE, _)) => {
                 StoreError::NoSchema

@@ -69,8 +69,7 @@ pub(crate) async fn ranks_are_scanned_in_both_directions(driver: &dyn Driver) {
     let mut client = Client::new(driver).await;
     assert_eq!(by_rank(&mut client, everything()).await, []);
     let positions = RANKS.into_iter().zip((0..20).rev());
-    let positions =
-        positions.flat_map(|(rank, last)| [b'a', b'b'].map(|it| (rank, bytes([it, last]))));
+    let positions = positions.flat_map(|(rank, last)| b"ab".map(|it| (rank, bytes([it, last]))));
     let rows = insert(&mut client, positions.collect()).await;
     assert_eq!(by_rank(&mut client, everything()).await, rows);
     for (index, ranks) in RANKS.windows(2).enumerate() {

@@ -301,7 +301,7 @@ pub fn subject(
 ) -> Subject {
     let authority = match target.authority() {
         Some(authority) => authority.as_str().as_bytes(),
-        None => headers.get(header::HOST).map(HeaderValue::as_bytes).unwrap_or_default(),
+        None => headers.get(header::HOST).map_or_default(HeaderValue::as_bytes),
     };
     let authority = String::from_utf8(authority.to_ascii_lowercase())
         .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());

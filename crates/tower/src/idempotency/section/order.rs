@@ -13,7 +13,7 @@ use crate::idempotency::OrderRules;
 pub(super) fn read(facts: &Facts<'_>) -> OrderRules {
     facts.check(table::ORDER);
     let word = |path| facts.get(path).and_then(|field| field.text());
-    let references = facts.get("references").map(|section| section.entries()).unwrap_or_default();
+    let references = facts.get("references").map_or_default(|section| section.entries());
     let references = references.into_iter().map(|(_, source)| source);
     let sources = facts.items("key.from").into_iter().chain(references);
     let names: Vec<_> = sources.filter_map(|source| read_placeholder(&source, facts)).collect();
@@ -22,7 +22,7 @@ pub(super) fn read(facts: &Facts<'_>) -> OrderRules {
         ignores_client_key: word("key.client_key") == Some("ignore"),
         replaces_key: word("forward_key") == Some("replace"),
         leaves_header: facts.get("previous_key").is_some(),
-        paths: matching.map(|matching| matching.paths.to_vec()).unwrap_or_default(),
+        paths: matching.map_or_default(|matching| matching.paths.to_vec()),
         names,
     }
 }

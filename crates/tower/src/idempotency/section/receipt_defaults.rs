@@ -6,7 +6,7 @@ use super::webhook_defaults::{assume, at, items, text};
 
 /// Skips values that have a wrong form, because the check reports them.
 pub fn add(file: &mut Node, references: &References<'_>) {
-    for route in at(file, &["routes"]).map(items).unwrap_or_default() {
+    for route in at(file, &["routes"]).map_or_default(items) {
         add_to_route(route, references);
     }
 }

@@ -31,7 +31,7 @@ pub fn add(file: &mut Node, references: &References<'_>) {
         Some((it.key.clone(), text(at(&mut it.value, &["webhook", "sender"])?, references)?))
     };
     let senders: HashMap<_, _> = verifiers.iter_mut().filter_map(sender).collect();
-    let routes = at(file, &["routes"]).map(items).unwrap_or_default();
+    let routes = at(file, &["routes"]).map_or_default(items);
     for rules in routes.iter_mut().filter_map(|route| at(route, &["idempotency"])) {
         if let Some(name) = at(rules, &["verifier"])
             && let Some(sender) = text(name, references).and_then(|name| senders.get(&name))
@@ -56,7 +56,7 @@ fn add_to_route(rules: &mut Node, sender: &str, span: Span, references: &Referen
         }
     }
     let header = at(rules, &["header"]).and_then(|it| text(it, references)).unwrap_or_default();
-    let from = at(rules, &["key", "from"]).map(items).unwrap_or_default();
+    let from = at(rules, &["key", "from"]).map_or_default(items);
     let from: Vec<_> = from.iter().filter_map(|part| text(part, references)).collect();
     let success = at(rules, &["responses", "2xx"]).and_then(|it| text(it, references));
     let runs_each = success.is_some_and(|word| word == "release");

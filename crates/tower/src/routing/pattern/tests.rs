@@ -71,7 +71,7 @@ proptest! {
                 prop_assert_eq!(other.covers(one), both == own);
                 prop_assert_eq!(other.overlaps(one), !both.is_empty());
                 prop_assert!(both.is_empty() || tree.near(one).contains(&index));
-                prop_assert_eq!(one.intersection(other).as_ref().map(paths).unwrap_or_default(), both);
+                prop_assert_eq!(one.intersection(other).as_ref().map_or_default(paths), both);
             }
         }
     }

@@ -24,7 +24,7 @@ pub(super) fn key_status(
         found.is_expired = found.is_expired && found.is_expired_for(request.waited(), time);
         found.into_state(children)
     });
-    judge(request, state, |_| found.map(|it| it.min_age(time)).unwrap_or_default())
+    judge(request, state, |_| found.map_or_default(|it| it.min_age(time)))
 }
 
 /// Whether the gateway that wrote the record may still come back to it. It may if the record is an intent

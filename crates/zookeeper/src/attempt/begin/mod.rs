@@ -1,4 +1,8 @@
 //! Begins an attempt: reads the key, takes its lock and writes the intent.
+#![expect(
+    clippy::result_large_err,
+    reason = "a `Step` ends a try early, also with its usual result"
+)]
 
 mod contend;
 mod inactive;

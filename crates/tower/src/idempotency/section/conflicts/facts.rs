@@ -74,6 +74,6 @@ impl<'a> Facts<'a> {
     /// The items of the list at `path`. A single value counts as a list of one.
     pub(crate) fn items(&self, path: &str) -> Vec<Value<'a>> {
         let items = |field: Value<'a>| if field.is_list() { field.items() } else { vec![field] };
-        self.get(path).map(items).unwrap_or_default()
+        self.get(path).map_or_default(items)
     }
 }

@@ -59,7 +59,7 @@ pub(super) fn needs_no_body(rules: &Protection) -> bool {
 /// Whether only the sender can give a body this route's key.
 fn is_id_signed(rules: &Protection) -> bool {
     rules.webhook().is_some_and(|webhook| {
-        let from = rules.key_from.as_ref().map(KeySources::names).unwrap_or_default();
+        let from = rules.key_from.as_ref().map_or_default(KeySources::names);
         let is_standard = webhook.scheme == Scheme::Standard;
         webhook_defaults::is_id_signed(is_standard, rules.header.as_str(), &from)
     })

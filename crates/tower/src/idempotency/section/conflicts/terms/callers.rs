@@ -114,7 +114,7 @@ pub(crate) const ECHO: Term = This(|_, _| true);
 
 /// The same name in `scope`.
 pub(crate) const NAMED_IN_SCOPE: Term = This(|facts, text| {
-    let scope = facts.get("scope").map(|scope| scope.items()).unwrap_or_default();
+    let scope = facts.get("scope").map_or_default(|scope| scope.items());
     scope.iter().any(|part| names_header(part.text(), text))
 });
 

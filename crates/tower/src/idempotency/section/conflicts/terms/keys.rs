@@ -112,5 +112,5 @@ fn placeholder(text: &str) -> Option<String> {
 }
 
 fn paths<'a>(facts: &Facts<'a>) -> &'a [PathPattern] {
-    facts.matching.map(|matching| &*matching.paths).unwrap_or_default()
+    facts.matching.map_or_default(|matching| &*matching.paths)
 }

@@ -51,8 +51,8 @@ pub(crate) const RELEASED_SUCCESS: Term = Where("responses", |_, table| {
 
 /// `store` for a status other than 2xx.
 pub(crate) const STORED_FAILURE: Term = Each(|facts| {
-    let mut decisions = facts.get("responses").map(|table| table.entries()).unwrap_or_default();
-    let rules = facts.get("response_rules").map(|list| list.items()).unwrap_or_default();
+    let mut decisions = facts.get("responses").map_or_default(|table| table.entries());
+    let rules = facts.get("response_rules").map_or_default(|list| list.items());
     decisions.extend(
         rules.iter().filter_map(|rule| Some((rule.get("status")?.text()?, rule.get("then")?))),
     );
@@ -173,7 +173,7 @@ fn find_responses<'a>(
             .find_map(|status| test(status, then, names_header))?;
         Some(Place { value, found })
     };
-    let table = facts.get("responses").map(|table| table.entries()).unwrap_or_default();
+    let table = facts.get("responses").map_or_default(|table| table.entries());
     let exact: Vec<_> = table.iter().filter_map(|(status, _)| StatusRange::read(status)).collect();
     let mut places = Vec::new();
     for (status, then) in table {
@@ -186,7 +186,7 @@ fn find_responses<'a>(
     }
     // A rule with only a status leaves nothing of it to later rules.
     let mut taken: Vec<StatusRange> = Vec::new();
-    for rule in facts.get("response_rules").map(|list| list.items()).unwrap_or_default() {
+    for rule in facts.get("response_rules").map_or_default(|list| list.items()) {
         let range = rule.get("status").and_then(|status| StatusRange::read(status.text()?));
         let applies = |status| {
             range.is_none_or(|range| range.contains(status))
