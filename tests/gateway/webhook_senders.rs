@@ -82,11 +82,13 @@ async fn svix_and_the_standard_names_are_the_same_event() {
 
 #[tokio::test]
 #[ignore = "needs Node.js: run tests/run.sh"]
-async fn a_secret_with_spare_bits_is_decoded_like_the_reference_library() {
+async fn the_spare_bits_of_a_secret_are_ignored() {
     let (handler, secret) = (Upstream::start(), "whsec_dGhlIHNlY3JldCBvZiB0ZXN0cz");
     let usual = config(&handler, "standard", "");
     let (gateway, _home) =
         Gateway::start(&Config { top: usual.top.replace(SECRET, secret), ..usual }).await;
+    // The same bytes. The library refuses spare bits.
+    let secret = "whsec_dGhlIHNlY3JldCBvZiB0ZXN0cw==";
     let event = Signer::start().sign(Event { sender: "svix", secret, ..STRIPE }).await;
     assert_eq!(gateway.ask(&event).await.status, 201);
 }

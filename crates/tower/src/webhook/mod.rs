@@ -20,7 +20,7 @@ const TOLERANCE: Duration = Duration::from_mins(5);
 /// Senders sign once with each secret that is in use. Further signatures are ignored.
 const MAX_SIGNATURES: usize = 32;
 
-/// Like the reference library, it ignores spare bits in the last digit. Polar's secrets have them.
+/// It ignores spare bits in the last digit, because Polar's secrets have them.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new()
