@@ -1,6 +1,6 @@
 //! Which files are accepted as a ledger.
 
-use std::{os::unix::fs::PermissionsExt, path::Path, sync::Arc};
+use std::{ops::ControlFlow, os::unix::fs::PermissionsExt, path::Path, sync::Arc};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{
@@ -18,7 +18,10 @@ use super::{
     disk::Disk,
     harness::{START, on_disk, settings},
 };
-use crate::{Durability, Embedded, OpenError, Settings, store::file::wait_until_free};
+use crate::{
+    Durability, Embedded, OpenError, Settings,
+    store::{Row, Walk, file::wait_until_free},
+};
 
 fn open(path: &Path) -> Result<Embedded, OpenError> {
     let clock = Clock::manual(START).0;
@@ -33,6 +36,27 @@ fn refused(path: &Path) -> OpenError {
     assert!(error.to_string().starts_with(&path.display().to_string()), "{error}");
     assert_eq!(std::fs::read(path).unwrap(), before, "{error}");
     error
+}
+
+#[tokio::test]
+async fn a_closed_file_is_free_while_a_read_of_it_goes_on() {
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("ledger.redb");
+    let embedded = open(&path).unwrap();
+    let core = Arc::clone(&embedded.core);
+    let ledger: Arc<dyn Ledger> = Arc::new(embedded);
+    left_unknown(&ledger, 1).await;
+
+    let mut reopened = None;
+    let mut visit = |_: Row<'_>| {
+        core.store.close();
+        reopened = Some(open(&path));
+        ControlFlow::Break(())
+    };
+    core.store.walk(Walk::default(), &mut visit).unwrap();
+
+    reopened.unwrap().unwrap().close().await;
+    ledger.close().await;
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
+use parking_lot::Mutex;
 use redb::{BackendError, StorageBackend};
 
 use super::lock::Locked;
@@ -16,7 +17,7 @@ pub(super) struct Boxed {
     pub(super) file: Box<dyn StorageBackend>,
     pub(super) reserve: Option<Arc<Reserve>>,
     /// No other process gets the file while the engine can still use it.
-    pub(super) _lock: Option<Arc<Locked>>,
+    pub(super) lock: Mutex<Option<Arc<Locked>>>,
 }
 
 /// What a failed sync takes from the reserve, for the transaction that repeats it.
@@ -90,6 +91,9 @@ impl StorageBackend for Boxed {
     }
 
     fn close(&self) -> Result<(), BackendError> {
-        self.file.close()
+        let closed = self.file.close();
+        // A read that still runs keeps this backend from being dropped, but can't reach the file.
+        drop(self.lock.lock().take());
+        closed
     }
 }
