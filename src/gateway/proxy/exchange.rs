@@ -96,7 +96,8 @@ pub(super) enum Closing {
     /// Delivers all bytes. The side that closes first keeps its port for a minute, in `TIME_WAIT`.
     #[default]
     Normal,
-    /// Closes, and then resets to free the port. The upstream reads a normal end, so it logs no error.
+    /// Resets the connection, which frees the port at once. It sends no FIN before that: if the upstream's
+    /// own FIN arrived between the two, the port would enter `TIME_WAIT` after all.
     FreeingPort,
 }
 

@@ -3,7 +3,6 @@
 
 use std::{
     io,
-    net::Shutdown,
     os::fd::AsFd,
     pin::Pin,
     sync::Arc,
@@ -202,9 +201,7 @@ impl AsyncWrite for Socket {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         // The proxy sets `FreeingPort` on each connection that it opens to forward requests, and clears it only if
-        // the connection switches protocols. With it, `drop` shuts the socket down and resets the connection at
-        // once, so that the local port doesn't stay in `TIME_WAIT`. If the shutdown happened here, the upstream
-        // could close its side before the reset, and the port would enter `TIME_WAIT` after all.
+        // the connection switches protocols. With it, `drop` resets the connection, and no FIN may come first.
         if self.exchange.lock().closing == Closing::FreeingPort {
             return Poll::Ready(Ok(()));
         }
@@ -221,15 +218,9 @@ impl Drop for Socket {
         let is_aborted = inner.upload == Upload::Cut
             || inner.stage.has_begun() && (inner.gate.is_some() || inner.upload != Upload::Sent);
         let resets = is_aborted || inner.closing == Closing::FreeingPort;
-        // These calls only fail if the connection has ended already.
-        let socket = SockRef::from(&self.stream);
         if resets != self.has_zero_linger {
-            drop(socket.set_linger(resets.then_some(Duration::ZERO)));
-        }
-        if resets && !is_aborted {
-            // This reset only frees the port. The shutdown comes first, so that the upstream reads a normal end
-            // and logs no error.
-            drop(socket.shutdown(Shutdown::Write));
+            // This only fails if the connection has ended already.
+            drop(SockRef::from(&self.stream).set_linger(resets.then_some(Duration::ZERO)));
         }
         let Some(gate) = &inner.gate else { return };
         match inner.stage {

@@ -30,7 +30,7 @@ async fn the_endpoint_with_the_fewest_requests_in_flight_is_chosen() {
         let (busy, one) = upstream(|mut connection: Accepted| async move {
             connection.request().await;
             connection.write("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n1").await;
-            connection.ended().await.unwrap();
+            drop(connection.ended().await);
         })
         .await;
         let (free, two) = upstream(echo).await;

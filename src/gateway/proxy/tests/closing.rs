@@ -45,7 +45,7 @@ async fn a_connection_that_the_gateway_closes_first_leaves_no_port_behind() {
         api.write(response).await;
 
         assert_eq!(within(client).await.unwrap().0.to_string(), response[9..12], "{case}");
-        assert!(api.rest().await.1, "the API may log the reset that it read: {case}");
+        assert!(!api.rest().await.1, "a quick API would close its side before the reset: {case}");
         assert!(!leaves_port(api, ports), "{case}");
     }
 }

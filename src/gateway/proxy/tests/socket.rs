@@ -217,7 +217,7 @@ async fn the_kernel_takes_only_a_small_part_of_a_body_that_the_api_does_not_read
 
 /// An API that saw the end before the reset could close its side, which leaves the gateway's port in `TIME_WAIT`.
 #[tokio::test]
-async fn a_connection_that_frees_its_port_ends_only_when_it_is_dropped() {
+async fn a_connection_that_frees_its_port_ends_only_with_its_reset() {
     let Connection { mut socket, exchange, mut api, .. } = Connection::open(false).await;
     exchange.finish();
     exchange.set_closing(Closing::FreeingPort);
@@ -227,5 +227,5 @@ async fn a_connection_that_frees_its_port_ends_only_when_it_is_dropped() {
     let read = recv(&api, &mut [0], RecvFlags::DONTWAIT);
     assert_eq!(read.err().map(rustix::io::Errno::kind), Some(ErrorKind::WouldBlock));
     drop(socket);
-    assert_eq!(within(api.read(&mut [0])).await.unwrap(), 0);
+    assert_eq!(within(api.read(&mut [0])).await.unwrap_err().kind(), ErrorKind::ConnectionReset);
 }
