@@ -37,6 +37,7 @@ mod forbidden;
 mod forms;
 mod forward;
 mod framing;
+mod fresh_connections;
 mod fronts;
 mod guards;
 mod health;

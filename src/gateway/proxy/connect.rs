@@ -7,7 +7,7 @@ use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{Endpoint, Settings, Tls, in_memory::InMemory, wire::Wire};
+use super::{Endpoint, Settings, Tls, in_memory::InMemory, sessions::Sessions, wire::Wire};
 
 /// Opens the connections of one upstream.
 #[derive(Debug)]
@@ -49,13 +49,15 @@ impl Connector {
         Self { limit: Duration::ZERO, secure: None, in_memory: Some(server) }
     }
 
-    /// Connects to `address`, which is one of `endpoint`.
+    /// Connects to `address`, which is one of `endpoint`. Without `sessions`, TLS uses the small cache of
+    /// the whole upstream.
     ///
     /// Cancel safe: nothing is sent but a TLS handshake.
     pub(super) async fn connect(
         &self,
         endpoint: &Endpoint,
         address: SocketAddr,
+        sessions: Option<&Arc<Sessions>>,
     ) -> Result<Wire, ConnectError> {
         let failed = |source| ConnectError::Tcp { address: endpoint.at(address), source };
         #[cfg(test)]
@@ -71,7 +73,7 @@ impl Connector {
             stream.set_nodelay(true).map_err(failed)?;
             match &self.secure {
                 None => Ok(Wire::new(stream)),
-                Some(secure) => secure.handshake(stream, endpoint, address).await,
+                Some(secure) => secure.handshake(stream, endpoint, address, sessions).await,
             }
         };
         timeout(self.limit, connecting).await.unwrap_or_else(|_elapsed| {
@@ -100,12 +102,13 @@ impl Secure {
         stream: TcpStream,
         endpoint: &Endpoint,
         address: SocketAddr,
+        sessions: Option<&Arc<Sessions>>,
     ) -> Result<Wire, ConnectError> {
         let failed = |why| ConnectError::Tls { address: endpoint.at(address), why };
         let name = self.settings.server_name.as_ref().unwrap_or(&endpoint.host);
         let name = ServerName::try_from(name.clone());
         let name = name.map_err(|_| failed("has no name that a certificate can have".into()))?;
-        Wire::secure(stream, name, self.config.changes()).await.map_err(|error| {
+        Wire::secure(stream, name, self.config.changes(), sessions).await.map_err(|error| {
             failed(match explain(&error, &self.settings.advice()) {
                 Some(trouble) => trouble.to_string(),
                 None => format!("failed during the TLS handshake: {error}"),

@@ -23,7 +23,8 @@ use tokio::{
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
-    exchange::{Exchange, Stage, Upload, closed, surplus},
+    exchange::{Closing, Exchange, Stage, Upload, closed, surplus},
+    sessions::Sessions,
     socket::Socket,
 };
 
@@ -73,11 +74,18 @@ impl Wire {
         stream: TcpStream,
         name: ServerName<'static>,
         mut certificates: Certificates,
+        sessions: Option<&Arc<Sessions>>,
     ) -> io::Result<Self> {
-        let config = Arc::clone(&certificates.borrow_and_update());
+        let config = match sessions {
+            Some(sessions) => sessions.attach(&certificates.borrow_and_update()),
+            None => Arc::clone(&certificates.borrow_and_update()),
+        };
         let exchange = Arc::<Exchange>::default();
         let socket = Socket::new(stream, Arc::clone(&exchange), true);
+        // With a bad certificate, the handshake fails for each request. That must not use up the ports.
+        exchange.set_closing(Closing::FreeingPort);
         let stream = TlsConnector::from(config).connect(name, socket).await?;
+        exchange.set_closing(Closing::Normal);
         let stream = Stream::Tls(Box::new(stream));
         Ok(Self { stream, exchange, certificates: Some(certificates) })
     }

@@ -31,6 +31,8 @@ pub struct Received {
     pub body: Vec<u8>,
     /// The certificate of the gateway, if the upstream asked for one.
     pub certificate: Option<Vec<u8>>,
+    /// Whether its connection has resumed a TLS session.
+    pub is_resumed: bool,
 }
 
 /// What the upstream does after a request, in this order. Then it reads the next request.
@@ -308,6 +310,8 @@ trait Transport: AsyncRead + AsyncWrite + Unpin {
     fn tcp(&self) -> &TcpStream;
 
     fn certificate(&self) -> Option<Vec<u8>>;
+
+    fn is_resumed(&self) -> bool;
 }
 
 impl Transport for TcpStream {
@@ -318,6 +322,10 @@ impl Transport for TcpStream {
     fn certificate(&self) -> Option<Vec<u8>> {
         None
     }
+
+    fn is_resumed(&self) -> bool {
+        false
+    }
 }
 
 impl Transport for TlsStream<TcpStream> {
@@ -327,6 +335,10 @@ impl Transport for TlsStream<TcpStream> {
 
     fn certificate(&self) -> Option<Vec<u8>> {
         self.get_ref().1.peer_certificates().map(|chain| chain[0].to_vec())
+    }
+
+    fn is_resumed(&self) -> bool {
+        self.get_ref().1.handshake_kind() == Some(rustls::HandshakeKind::Resumed)
     }
 }
 
@@ -410,8 +422,8 @@ impl<T: Transport> Inbox<T> {
         let mut words = request_line.split(' ').map(ToOwned::to_owned);
         let (method, target) = (words.next()?, words.next()?);
         let headers = headers.collect();
-        let certificate = self.stream.certificate();
-        Some(Received { method, target, headers, body: Vec::new(), certificate })
+        let (certificate, is_resumed) = (self.stream.certificate(), self.stream.is_resumed());
+        Some(Received { method, target, headers, body: Vec::new(), certificate, is_resumed })
     }
 
     async fn with_body(&mut self, mut received: Received) -> Option<Received> {

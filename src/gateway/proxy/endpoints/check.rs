@@ -72,7 +72,7 @@ pub(crate) async fn once(
     request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     let deadline = Instant::now() + check.timeout;
     let checking = async {
-        let wire = connector.connect(endpoint, address).await?;
+        let wire = connector.connect(endpoint, address, None).await?;
         let mut link = Link::open(wire, Heads::up_to(MAX_ANSWER_HEAD)).await?;
         match link.send(&mut Some(request), None, deadline, None).await {
             Ok(response) => Ok(response.status()),

@@ -181,7 +181,7 @@ async fn an_aborted_call_over_tls_ends_with_a_reset() {
         let config = client_config(&files.load().unwrap(), Version::Tls12).unwrap();
         let (_changes, certificates) = watch::channel(Arc::new(config));
         let name = ServerName::try_from("127.0.0.1").unwrap();
-        let mut wire = Wire::secure(stream, name, certificates).await.unwrap();
+        let mut wire = Wire::secure(stream, name, certificates, None).await.unwrap();
         let gate = Gate::new(None);
         wire.exchange().begin(Some(gate.clone()), false);
         assert!(!gate.is_passed(), "a handshake is no request");
