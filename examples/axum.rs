@@ -1,6 +1,7 @@
 //! Protects an axum service without a gateway: its payments are safe to retry.
 //!
 //! ```console
+//! $ cargo run --example axum init   # only once
 //! $ cargo run --example axum
 //! $ curl -i 127.0.0.1:3000/v1/payments -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -H 'Content-Type: application/json' -d '{"amount": 1999}'
 //! $ curl -i 127.0.0.1:3000/v1/payments -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -H 'Content-Type: application/json' -d '{"amount": 1999}'
@@ -41,9 +42,13 @@ const ADDRESS: &str = "127.0.0.1:3000";
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let file = std::env::temp_dir().join("oncegate-axum-example.redb");
+    let builder = IdempotencyLayer::builder("payments").scope(["x-api-key"]).file(&file);
+    // At each start, `init` would replace a lost file with an empty one, and retries would run again.
+    if std::env::args().nth(1).as_deref() == Some("init") {
+        return Ok(builder.init().await?);
+    }
     // Authenticate callers outside of this layer, because a replay does not reach the handler.
-    let once =
-        IdempotencyLayer::builder("payments").scope(["x-api-key"]).file(&file).build().await?;
+    let once = builder.build().await?;
 
     let payments = Arc::new(AtomicU64::new(0));
     let app = Router::new()

@@ -34,6 +34,7 @@ async fn a_payment_runs_once_after_a_validation_with_the_same_body() {
         .set("allow", "keyless-bytes")
         .set("idempotency.keyless.other_headers", "compare")
         .file(folder.path().join("ledger.redb"));
+    builder.init().await.unwrap();
     let once = builder.build().await.unwrap();
     assert_eq!(send(&once, "validate").await, 1);
     assert_eq!(send(&once, "pay").await, 1);
@@ -48,5 +49,6 @@ async fn the_layer_accepts_a_circuit_breaker() {
         .scope(["x-api-key"])
         .set("idempotency.circuit_breaker", true)
         .file(folder.path().join("ledger.redb"));
+    builder.init().await.unwrap();
     builder.build().await.unwrap().shutdown().await.unwrap();
 }

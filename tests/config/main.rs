@@ -122,8 +122,6 @@ fn each_warning_is_printed_with_its_name() {
             || name == "tracing-without-tls"
             // See `tests/gateway/order_rules.rs`.
             || name == "order-records"
-            // Only the layer has it.
-            || name == "ledger-relative"
             // See `tests/zookeeper/versions.rs`.
             || name == "zookeeper-version"
             // See `tests/gateway/keyless.rs` and `an_end_of_protection_is_warned_of`.

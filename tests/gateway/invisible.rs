@@ -109,6 +109,7 @@ async fn a_file_that_has_served_still_starts_and_reloads() {
 async fn the_layer_refuses_only_new_ones() {
     let home = Home::new();
     let sound = IdempotencyLayer::builder("pay").scope(["x-api-key"]).file(home.ledger());
+    sound.init().await.unwrap();
     let key = sound.clone().key_from(["/id\u{200b}"]);
     let reference = sound.set("idempotency.references.order", "/order\u{200b}");
     for builder in [key.clone(), key.clone().memory(), reference.clone()] {

@@ -188,6 +188,7 @@ async fn the_layer_reads_the_same_sources_and_its_ledger_refuses_other_ones() {
         .key_from(["query:a", "query:b"])
         .set("idempotency.required", false)
         .file(home.ledger());
+    builder.init().await.unwrap();
     let layer = builder.clone().build().await.unwrap();
     let server = service.with_axum(&layer).await;
     for query in ["a=1&b=2", "a=1&b=3", ""].repeat(2) {

@@ -1,5 +1,7 @@
 //! The library's layer with an embedded ledger, in axum and hyper.
 
+use std::fs;
+
 use oncegate::{Builder, IdempotencyLayer};
 use oncegate_testing::{Client, Home, ask, get, post, service::Service};
 
@@ -11,6 +13,7 @@ fn payments() -> Builder {
 async fn a_key_runs_once_in_axum_and_in_hyper() {
     let home = Home::new();
     for builder in [payments().memory(), payments().file(home.path().join("${literal}"))] {
+        builder.init().await.unwrap();
         let (layer, service) = (builder.build().await.unwrap(), Service::default());
         let servers = [service.with_axum(&layer).await, service.with_hyper(&layer).await];
         for (server, key) in servers.into_iter().zip(["a", "b"]) {
@@ -25,6 +28,35 @@ async fn a_key_runs_once_in_axum_and_in_hyper() {
         assert_eq!(service.count(), 4);
     }
     assert!(home.path().join("${literal}").exists());
+}
+
+#[tokio::test]
+async fn a_layer_without_its_file_does_not_start_and_so_runs_no_key_again() {
+    let (home, service) = (Home::new(), Service::default());
+    let (file, elsewhere) = (home.ledger(), home.path().join("unmounted"));
+    let builder = payments().file(&file);
+    let pay = async || {
+        let layer = builder.clone().build().await.map_err(|error| error.to_string())?;
+        // It changes nothing in a ledger that exists, even while that is in use.
+        builder.init().await.unwrap();
+        let status = ask(service.with_axum(&layer).await, &post("k")).await.status;
+        layer.shutdown().await.unwrap();
+        Ok::<_, String>(status)
+    };
+    assert!(pay().await.unwrap_err().contains("`Builder::init`"));
+    builder.init().await.unwrap();
+    assert_eq!(pay().await, Ok(200));
+
+    fs::rename(&file, &elsewhere).unwrap();
+    assert!(pay().await.unwrap_err().contains("there is no ledger"));
+    builder.rebind().await.unwrap_err();
+    assert!(!file.exists());
+    fs::write(&file, "").unwrap();
+    assert!(pay().await.unwrap_err().contains("there is no ledger"));
+
+    fs::rename(&elsewhere, &file).unwrap();
+    builder.init().await.unwrap();
+    assert_eq!((pay().await, service.count()), (Ok(200), 1));
 }
 
 #[tokio::test]
@@ -50,6 +82,7 @@ async fn a_rebind_forgets_a_paid_order_only_by_force() {
     let (home, service) = (Home::new(), Service::default());
     let key = serde_json::json!({ "from": "/order", "client_key": "ignore" });
     let old = payments().file(home.ledger()).set("idempotency.key", key);
+    old.init().await.unwrap();
     let new = old.clone().set("idempotency.namespace", "other");
     let pay = async |builder: &Builder| {
         let layer = builder.clone().build().await.unwrap();
@@ -73,6 +106,7 @@ async fn a_rebind_forgets_a_paid_order_only_by_force() {
 async fn a_rebind_forgets_a_previous_secret_before_its_date_only_by_force() {
     let (home, service) = (Home::new(), Service::default());
     let old = payments().file(home.ledger());
+    old.init().await.unwrap();
     let new = old.clone().set("key_secret", "correct-horse-battery");
     let both = new.clone().set("previous_key_secret", "none");
     let pay = async |builder: &Builder| {
@@ -98,6 +132,7 @@ async fn shutdown_stores_a_running_request_or_leaves_it_unknown() {
     for (drain, finishes) in [("1h", true), ("1ms", false)] {
         let (home, service) = (Home::new(), Service::default());
         let builder = payments().file(home.ledger()).set("drain_timeout", drain);
+        builder.init().await.unwrap();
         let layer = builder.clone().build().await.unwrap();
         let mut client = Client::connect(service.with_hyper(&layer).await).await;
         client.send(&post("k").header("X-Hold", "1")).await;
@@ -117,6 +152,7 @@ async fn shutdown_stores_a_running_request_or_leaves_it_unknown() {
 async fn options_that_would_run_a_key_again_are_errors() {
     let home = Home::new();
     let stored = || payments().file(home.ledger());
+    stored().init().await.unwrap();
     let layer = stored().build().await.unwrap();
     assert_eq!(ask(Service::default().with_axum(&layer).await, &post("k")).await.status, 200);
     layer.shutdown().await.unwrap();

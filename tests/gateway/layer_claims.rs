@@ -18,6 +18,7 @@ async fn authenticate(mut request: Request) -> Request {
 async fn an_account_stays_one_caller_when_its_credential_changes() {
     let home = Home::new();
     let builder = || IdempotencyLayer::builder("payments").file(home.ledger());
+    builder().scope(["claim:account"]).init().await.unwrap();
     let layer = builder().scope(["claim:account"]).build().await.unwrap();
     let (counter, runs) = watch::channel(0);
     let pay = any(move || async move { counter.send_modify(|runs| *runs += 1) });

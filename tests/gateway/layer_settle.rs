@@ -29,6 +29,7 @@ async fn keys_and_references_are_decrypted_and_the_response_is_stored_encrypted(
         .set("answer_secrets", SECRET)
         .set("idempotency.references.order", "/order")
         .set("idempotency.references.caller", "scope");
+    builder.init().await.unwrap();
     let request = post("k").body(r#"{"order":"o-7"}"#);
     let layer = builder.clone().build().await.unwrap();
     ask(service.with_axum(&layer).await, &request.clone().header("X-Lose", "1")).await;

@@ -49,20 +49,6 @@ pub fn read(ledger: &Value<'_>) -> Option<Durability> {
     }
 }
 
-impl Durability {
-    /// Adds the warnings that only apply if each start creates a missing file.
-    pub fn warn_about_creation(&self, warnings: &mut Warnings<'_>) {
-        if matches!(self, Self::Fsync { path } if path.is_relative()) {
-            warnings.warn(
-                Name::LedgerRelative,
-                &["ledger", "embedded", "path"],
-                "a start from another folder creates an empty ledger, and retries run again; write \
-                 the absolute path of the file",
-            );
-        }
-    }
-}
-
 impl Section for Durability {
     fn backend(&self, common: Common) -> Box<dyn Backend> {
         let Common { timeout, clock, key_rules, creates_file, .. } = common;

@@ -15,8 +15,9 @@ pub(crate) enum Trouble {
     Store(StoreError),
     #[error(
         "the store has no ledger; if it is new, run `oncegate ledger init --config FILE` (with \
-         `--importing` to move keys here), or start with `oncegate serve --init`; if it had one, check \
-         the settings or restore it, because with a new ledger every retry runs again"
+         `--importing` to move keys here), start with `oncegate serve --init`, or call the layer's \
+         `Builder::init`; if it had one, check the settings or restore it, because with a new ledger \
+         every retry runs again"
     )]
     NoLedger,
     #[error("the ledger has format {0}, which a newer oncegate wrote; upgrade this one")]

@@ -2,6 +2,7 @@
 //!
 //! ```console
 //! $ export DATABASE_URL=postgres://oncegate@127.0.0.1/oncegate
+//! $ cargo run -p oncegate-tower --features postgres --example postgres init   # only once
 //! $ cargo run -p oncegate-tower --features postgres --example postgres
 //! $ curl -i 127.0.0.1:3000/payments -H 'X-Api-Key: shop-1' -H 'Idempotency-Key: order-1' -d 1999
 //! ```
@@ -23,8 +24,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
         .scope(["x-api-key"])
         .set("idempotency.store_key", true)
         .postgres(&url);
-    // In production, also call `ledger_id`, so that an empty database is never taken for a new one.
-    builder.init().await?;
+    if env::args().nth(1).as_deref() == Some("init") {
+        return Ok(builder.init().await?);
+    }
     let once = builder.build().await?;
 
     for key in once.unknown_keys().list(None).await?.keys {

@@ -10,7 +10,7 @@ use super::{
 use crate::{agreement::Agreement, common::Surroundings};
 
 /// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
-/// have the defaults of the configuration file.
+/// have the defaults of the configuration file. Before the first start, create the ledger with [`init`](Self::init).
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
@@ -66,9 +66,6 @@ impl Builder {
     }
 
     /// Stores keys in a file, for a service with one process. The path must be UTF-8.
-    ///
-    /// [`build`](Self::build) creates a missing file, and **retries then run again**. So set
-    /// [`ledger_id`](Self::ledger_id) in production.
     #[cfg(feature = "embedded")]
     pub fn file(self, path: impl AsRef<std::path::Path>) -> Self {
         self.set("ledger.kind", "embedded")
@@ -76,7 +73,6 @@ impl Builder {
     }
 
     /// Stores keys in ZooKeeper below `root`, for any number of processes. Each server is `host:port`.
-    /// Call [`init`](Self::init) first.
     #[cfg(feature = "zookeeper")]
     pub fn zookeeper(self, servers: impl IntoIterator<Item: AsRef<str>>, root: &str) -> Self {
         self.set("ledger.kind", "zookeeper")
@@ -85,14 +81,14 @@ impl Builder {
     }
 
     /// Stores keys in PostgreSQL, for any number of processes. `url` is like
-    /// `postgres://user:password@host/database?sslmode=verify-full`. Call [`init`](Self::init) first.
+    /// `postgres://user:password@host/database?sslmode=verify-full`.
     #[cfg(feature = "postgres")]
     pub fn postgres(self, url: &str) -> Self {
         self.set("ledger.kind", "postgres").set("ledger.postgres.url", url)
     }
 
     /// Stores keys in Redis or Valkey under `prefix`, for any number of processes. Each host is
-    /// `host:port`. Call [`init`](Self::init) first.
+    /// `host:port`.
     #[cfg(feature = "redis")]
     pub fn redis(self, hosts: impl IntoIterator<Item: AsRef<str>>, prefix: &str) -> Self {
         self.set("ledger.kind", "redis")
@@ -101,7 +97,7 @@ impl Builder {
     }
 
     /// Stores keys in etcd below a `prefix` like `/payments`, for any number of processes. Each host is
-    /// `host:port`. Call [`init`](Self::init) first.
+    /// `host:port`.
     #[cfg(feature = "etcd")]
     pub fn etcd(self, hosts: impl IntoIterator<Item: AsRef<str>>, prefix: &str) -> Self {
         self.set("ledger.kind", "etcd")
@@ -137,16 +133,18 @@ impl Builder {
         self
     }
 
-    /// Creates the ledger unless it exists, like `oncegate ledger init`. A ledger in ZooKeeper,
-    /// PostgreSQL, Redis or etcd needs this once. Several processes can call it at the same time.
+    /// Creates the ledger unless it exists, like `oncegate ledger init`. Each ledger needs this once,
+    /// except one in memory. Several processes can call it at the same time.
     ///
-    /// A store that has lost all its data looks like a new one, and **retries then run again**. So if
-    /// you call this at each start, set [`ledger_id`](Self::ledger_id) in production.
+    /// **Call it from a separate command, not at each start.** A missing volume or a wiped store looks like a
+    /// first start, and with a new ledger every retry runs again.
     ///
     /// ```no_run
     /// # async fn start(url: &str) -> Result<(), Box<dyn std::error::Error>> {
     /// let builder = oncegate_tower::IdempotencyLayer::builder("payments").scope(["x-api-key"]).postgres(url);
-    /// builder.init().await?;
+    /// if std::env::args().nth(1).as_deref() == Some("init") {
+    ///     return Ok(builder.init().await?);
+    /// }
     /// let once = builder.build().await?;
     /// # Ok(())
     /// # }
@@ -157,14 +155,14 @@ impl Builder {
     /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
     pub async fn init(&self) -> Result<(), Error> {
         let backend = self.options.read(&self.name)?.0.plan().backend();
-        // `build` creates a ledger in a file or in memory.
-        if !backend.is_shared() {
+        if !backend.is_durable() {
             return Ok(());
         }
         backend.init(false).await.map(drop).map_err(|error| Error::of(&*error))
     }
 
-    /// Opens the ledger. If its servers can't be reached, protected requests get 503 until they can.
+    /// Opens the ledger, and never creates one. If its servers can't be reached, protected requests get 503
+    /// until they can.
     ///
     /// # Errors
     ///

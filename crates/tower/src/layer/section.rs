@@ -127,8 +127,7 @@ impl LayerSettings {
             gateway_id: &self.gateway_id,
             ledger: &self.ledger,
             ledger_id: self.ledger_id,
-            // A library has no command that could create it.
-            creates_file: true,
+            creates_file: false,
             limits: &self.limits,
             lending: self.lending,
             host: Host::Program,

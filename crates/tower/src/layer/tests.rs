@@ -33,6 +33,7 @@ async fn a_previous_secret_stays_for_a_retention_after_an_old_key_was_resolved()
     let folder = tempfile::tempdir().unwrap();
     let old =
         IdempotencyLayer::builder("pay").scope(["x-api-key"]).file(folder.path().join("keys"));
+    old.init().await.unwrap();
     let new = old.clone().set("key_secret", "correct-horse-battery");
     let both = new.clone().set("previous_key_secret", "none");
     let layer = open_a_month_ago(&old).await;

@@ -88,6 +88,7 @@ async fn record() {
         }
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("ledger.redb");
+        builder(ledger, &file).init().await.unwrap();
         let once = builder(ledger, &file).build().await.unwrap();
         for &(order, status) in orders {
             let (got, _, receipts) = pay(&once, order, status).await;

@@ -57,6 +57,7 @@ async fn record() {
     fs::create_dir_all(recording("")).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("ledger.redb");
+    builder(&file).init().await.unwrap();
     let once = builder(&file).build().await.unwrap();
     assert_eq!(buy(&once, "lost", 502).await, (502, 1));
     let id = once.ledger_id().unwrap();

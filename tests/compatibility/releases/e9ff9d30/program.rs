@@ -92,6 +92,7 @@ async fn record() {
     for ledger in LEDGERS.into_iter().filter(|it| !recording(&format!("{it}.id")).exists()) {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("ledger.redb");
+        builder(ledger, &file).init().await.unwrap();
         let once = builder(ledger, &file).build().await.unwrap();
         for caller in CALLERS {
             let paid = pay(&once, payment(ledger, caller, 5), caller).await;

@@ -48,7 +48,6 @@ names! {
     LedgerAuth              "ledger-auth"             "Others can read and change the keys in Redis or etcd."
     LedgerEmbedded          "ledger-embedded"         "The ledger serves only one gateway."
     LedgerMemory            "ledger-memory"           "A restart forgets all keys."
-    LedgerRelative          "ledger-relative"         "A layer that starts in another folder creates an empty ledger."
     LedgerTemporary         "ledger-temporary"        "A reboot can delete the ledger file."
     LedgerTrust             "ledger-trust"            "A failover that loses writes can go unnoticed."
     LedgerUnchecked         "ledger-unchecked"        "Redis may lose keys in a crash, or evict them."

@@ -16,7 +16,7 @@ pub enum OpenError {
          elsewhere, so check that the volume is mounted, and that ledger.embedded.path is right. \
          Don't create a ledger in that case, because every retry would run again. Only if this is \
          the very first start, run `oncegate ledger init --config FILE` as the gateway's user \
-         (docs/stores/choose-a-store.md#create-the-ledger)"
+         (docs/stores/choose-a-store.md#create-the-ledger), or call the layer's `Builder::init`"
     )]
     Missing { path: PathBuf },
     #[error("{path} is in use by another process; stop the gateway that uses it, then try again")]
