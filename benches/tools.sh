@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # used by those who source it
-# Functions for compare.sh and gateways.sh.
+# Functions that the benchmarks share.
 
 # A folder for logs. The scripts make it and delete it.
 dir=''
