@@ -6,7 +6,8 @@ const { Client, Pool } = require("pg");
 const { callQuery, classify } = require("./sql.js");
 const { Lock, fault } = require("./waiting.js");
 
-/** @import { ServerResponse } from "node:http" */
+/** @import { EventEmitter } from "node:events" */
+/** @import { IncomingMessage, ServerResponse } from "node:http" */
 /** @import { Attempt } from "./attempt.js" */
 /** @typedef {{ attempt?: Attempt, response?: ServerResponse }} Context */
 
@@ -93,13 +94,34 @@ const guardedQuery = (client, query, args) => {
   return args[0];
 };
 
+/**
+ * Runs the listeners of `emitter` in `own`. `AsyncResource.bind` would also replace the contexts of other libraries.
+ * @type {(emitter: EventEmitter, own: Context) => void}
+ */
+const emitIn = (emitter, own) => {
+  const emit = emitter.emit.bind(emitter);
+  emitter.emit = (event, ...args) => context.run(own, () => emit(event, ...args));
+};
+
+/**
+ * Gives a new request its context. Its later events come from the socket, which has none.
+ * @param {{ request: IncomingMessage, response: ServerResponse }} message
+ */
+function enterRequest({ request, response }) {
+  const own = contextOf(response);
+  context.enterWith(own);
+  emitIn(request, own);
+  // The listeners of a payment's response, like an access log, stay outside its receipt.
+  if (request.headers["idempotency-receipt"] === undefined) emitIn(response, own);
+}
+
 let installed = false;
 
 /** Wraps the classes of `pg`, so that the guard also sees pools that the middleware doesn't know. */
 function installGuard() {
   if (installed) return;
   installed = true;
-  subscribe("http.server.request.start", (/** @type {any} */ { response }) => context.enterWith(contextOf(response)));
+  subscribe("http.server.request.start", (/** @type {any} */ message) => enterRequest(message));
   const { query } = Client.prototype;
   const { connect } = Pool.prototype;
   Object.assign(Client.prototype, {

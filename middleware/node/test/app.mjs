@@ -1,4 +1,5 @@
 // A payment API. Its arguments are a library, a version of Express, a database, and `bare` to leave out the package.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import { receipts, stableId, withoutReceipt } from "oncegate-receipts";
 import pg from "pg";
@@ -180,7 +181,24 @@ const accessLog = (req, res, next) => {
   res.on("finish", async () => report(ref, await insert(`${ref} log`).then(() => "logged", String)));
   next();
 };
+const announce = (req, res, next) => {
+  report(req.params.ref, "listening");
+  next();
+};
+const tenants = new AsyncLocalStorage();
 
+app.post("/at-end/:status/:ref", announce, protect(), (req, res, next) => {
+  const { status, ref } = req.params;
+  req.resume().on("end", () => insert(ref).then(() => res.status(Number(status)).end(), next));
+});
+app.get("/at-hang-up/:ref", announce, (req, res) => {
+  const { ref } = req.params;
+  res.on("close", async () => report(ref, await insert(ref).then(() => "written", String)));
+});
+app.post("/tenant", (req, res) => {
+  req.on("signed in", () => res.end(tenants.getStore()));
+  tenants.run("acme", () => req.emit("signed in"));
+});
 app.use("/logged", json, accessLog, protect(), router);
 app.use("/usual", json, protect(), router);
 app.use("/parser-last", protect(), json, router);

@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { receipts, stableId } from "oncegate-receipts";
 import pg from "pg";
+import { eventCases } from "./events.mjs";
 import { App, createDatabase, newReceipt } from "./harness.mjs";
 import * as stacks from "./stacks.mjs";
 
@@ -42,6 +43,7 @@ const verify = (app, path) =>
   app.verify(`POST ${path} HTTP/1.1\nContent-Type: application/json\n\n{"ref": "{unique}"}`);
 
 const cases = {
+  ...eventCases,
   async "a stored status keeps its writes, also a decline, and is replayed"(app) {
     for (const status of [200, 204, 303, 400, 402, 408, 409, 423]) {
       const receipt = newReceipt();
