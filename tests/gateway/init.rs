@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use oncegate_testing::{Gateway, Home, Request, Step, Upstream, answer, run};
+use oncegate_testing::{Gateway, Home, Request, Step, Upstream, answer, post, run};
 
 const HTML: &str = "Content-Type: text/html; charset=UTF-8\r\n";
 
@@ -95,6 +95,17 @@ async fn an_order_is_paid_once_in_all_versions_of_its_path_and_blocks_no_invoice
     let (gateway, _home) = start(flags, &upstream).await;
     for (path, runs) in [("/v1/pay", 1), ("/v2/pay", 1), ("/v2/invoices/pay", 2)] {
         gateway.ask(&Request::new("POST", path).header("X-Auth", "1").body(r#"{"id":7}"#)).await;
+        assert_eq!(upstream.count(), runs, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_runs_once_in_all_versions_of_its_path() {
+    let upstream = Upstream::start();
+    let flags = "keys --path /v1/sales --path /v2/sales --path /v2/refunds --caller X-Api-Key";
+    let (gateway, _home) = start(flags, &upstream).await;
+    for (path, runs) in [("/v1/sales", 1), ("/v2/sales", 1), ("/v2/refunds", 2)] {
+        gateway.ask(&post("k").to(path)).await;
         assert_eq!(upstream.count(), runs, "{path}");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    orders::{order_rules, shared_namespace},
+    namespaces::{payment_rules, shared_namespace},
     text::Recipe,
     value::literal,
 };
@@ -17,11 +17,11 @@ pub(crate) struct Reused<'a> {
 }
 
 /// Gives the parts of the `recipe`, which says `new`, names that the `file` doesn't have. Only the
-/// `reused` ones and the namespace of the same orders are shared.
+/// `reused` ones and the namespace of the same payments are shared.
 pub(super) fn rename(recipe: &mut Recipe, new: &Setup, file: &Setup, reused: Reused<'_>) {
     let Reused { upstream, verifier } = reused;
     let shared = new.routes.iter().filter_map(|route| {
-        Some((&*order_rules(route)?.namespace, shared_namespace(file, route, upstream)?))
+        Some((&*payment_rules(route)?.namespace, shared_namespace(file, route, upstream)?))
     });
     let shared: BTreeMap<&str, &str> = shared.collect();
     let mut changes = Vec::new();

@@ -7,7 +7,7 @@ use oncegate_tower::routing::Matcher;
 
 use super::{
     names::free,
-    orders::{differ_only_in_version, order_rules},
+    namespaces::differ_only_in_version,
     text::{OTHERS, Recipe},
 };
 use crate::config::render_errors;
@@ -40,10 +40,7 @@ impl Routes {
         let route = &setup.routes[0];
         let name = free(&route.name, '-', |name| self.routes.iter().any(|it| it.name == name));
         let matching = route.matching.clone();
-        let pays_same_orders = |earlier: &&Route| {
-            order_rules(route).is_some() && differ_only_in_version(&earlier.matching, &matching)
-        };
-        let twin = self.routes.iter().find(pays_same_orders);
+        let twin = self.routes.iter().find(|it| differ_only_in_version(&it.matching, &matching));
         let namespace = twin.map_or(&name, |it| &it.namespace).clone();
         recipe.set("name", &name);
         recipe.set("namespace", &namespace);

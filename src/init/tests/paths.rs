@@ -38,7 +38,10 @@ fn each_path_gets_a_route_and_a_namespace() {
             "charges refunds -",
         ),
         (verified, "/pay /back", "/pay /back /", "pay back -"),
-        (KEYS, "/v1/pay /v2/pay", "/v1/pay /v2/pay", "pay pay-2"),
+        (KEYS, "/v1/pay /v2/pay", "/v1/pay /v2/pay", "pay pay"),
+        ("--caller X-Auth", "/pay /v2/pay /v2/back", "/pay /v2/pay /v2/back", "pay pay back"),
+        ("--recipe watch --caller X-Auth", "/v1/pay /v2/pay", "/v1/pay /v2/pay", "pay pay"),
+        ("--recipe form --caller cookie:sid", "/v1/pay /v2/pay", "/v1/pay /v2/pay", "pay pay"),
         (KEYS, "/pay /pay/{id}/back", "/pay/1 /pay/1/back", "pay back"),
         (KEYS, "/pay/{id}/back /send", "/pay/1/back/x /send/x", "- send"),
         (KEYS, "/pay /", "/pay /other", "pay protected"),
@@ -124,15 +127,23 @@ fn a_path_that_cannot_get_a_route_is_refused() {
 
 #[test]
 fn several_paths_can_be_added_to_a_file() {
-    for (recipe, wanted) in [(KEYS, "pay back pay-2"), (ORDER, "pay back pay")] {
+    let other_header = format!("{KEYS} --key X-Key");
+    for (first, recipe, wanted) in [
+        (KEYS, KEYS, "pay back pay"),
+        (ORDER, ORDER, "pay back pay"),
+        (KEYS, ORDER, "pay back pay-2"),
+        (ORDER, KEYS, "pay back pay-2"),
+        (KEYS, other_header.as_str(), "pay back pay-2"),
+        (KEYS, "--recipe keys --caller X-Api-Key", "pay back pay-2"),
+    ] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
-        talk(&file, &format!("{API} {recipe} --path /v1/pay"), &[]).1.unwrap();
+        talk(&file, &format!("{API} {first} --path /v1/pay"), &[]).1.unwrap();
 
         let printed = talk(&file, &format!("{recipe} --path /back --path /v2/pay"), &[]).1;
         follow(&file, &printed.unwrap());
 
-        assert_eq!(namespaces(&file, "/v1/pay /back /v2/pay"), wanted);
+        assert_eq!(namespaces(&file, "/v1/pay /back /v2/pay"), wanted, "{first}, then {recipe}");
     }
 }
 

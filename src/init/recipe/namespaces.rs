@@ -1,4 +1,4 @@
-//! Finds the routes that pay the same orders, and so need one namespace.
+//! Finds the routes that make the same payments, and so need one namespace.
 
 use oncegate_tower::{idempotency::Protection, routing::Matcher};
 
@@ -10,9 +10,9 @@ pub(super) fn shared_namespace<'a>(
     new: &Route,
     upstream: Option<&str>,
 ) -> Option<&'a str> {
-    let rules = order_rules(new)?;
+    let rules = payment_rules(new)?;
     file.routes.iter().find_map(|old| {
-        let old_rules = order_rules(old)?;
+        let old_rules = payment_rules(old).filter(|it| have_same_keys(it, rules))?;
         let is_same_api = Some(&*file.upstream_of(old).name) == upstream
             && old.matching.host == new.matching.host;
         // The recipe `stripe-order` gives all calls that pay an invoice one namespace.
@@ -25,10 +25,22 @@ pub(super) fn shared_namespace<'a>(
     })
 }
 
-/// The settings of a route whose key is the order, also in shadow mode.
-pub(super) fn order_rules(route: &Route) -> Option<&Protection> {
+/// The settings of a route, also in shadow mode. `None` for a webhook, because an event that goes to two URLs
+/// must reach both.
+pub(super) fn payment_rules(route: &Route) -> Option<&Protection> {
     let rules: &Protection = route.idempotency.as_ref().or(route.watched.as_ref())?;
-    rules.has_order_keys().then_some(rules)
+    rules.webhook().is_none().then_some(rules)
+}
+
+/// An order is the same wherever a request names it. A client's key is only the same in the same place, and
+/// from the same caller.
+fn have_same_keys(one: &Protection, other: &Protection) -> bool {
+    if one.has_order_keys() || other.has_order_keys() {
+        return one.has_order_keys() && other.has_order_keys();
+    }
+    one.header == other.header
+        && one.key_from == other.key_from
+        && one.scope.parts() == other.scope.parts()
 }
 
 /// Like `/v1/pay`, `/v2/pay` and `/pay`. Other paths can have other things with the same number, so
