@@ -74,6 +74,7 @@ impl Api {
                 Ok(Some((key, rules))) => {
                     protected.push((*operation, rules));
                     let remarks = operation.declared.notes.iter().map(ToString::to_string);
+                    let remarks = remarks.chain(operation.declared.choice.clone());
                     let remarks = remarks.chain(operation.declared.remark.clone());
                     let remarks =
                         remarks.chain(stricter(key, rules)).chain(new_boundary(operation, rules));

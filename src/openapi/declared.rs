@@ -7,7 +7,7 @@ use oncegate_core::{domain::IdempotencyKey, settings::cite};
 
 use super::{
     document::Document,
-    key::{Key, Names},
+    key::{Key, Names, Ranked},
     part::Part,
     schemas::Schemas,
     search::is_search,
@@ -23,6 +23,8 @@ pub(crate) struct Declared {
     pub(crate) key: Option<Key>,
     /// Without a key: why the operation is skipped. With one: what the route doesn't cover.
     pub(super) remark: Option<String>,
+    /// Which of several names is its key.
+    pub(super) choice: Option<String>,
     /// Its requests may have a key, so a route that needs one is no mistake.
     pub(super) is_unsure: bool,
     /// It has its key only from `--all-writes`, so the API may ignore that key.
@@ -66,6 +68,8 @@ pub(super) struct Finder<'a> {
     schemas: Schemas<'a>,
     /// Among the keys of the current operation.
     deprecated: Vec<Key>,
+    /// The names of all keys of the current operation.
+    contenders: Ranked<'a>,
 }
 
 // === impl Declared ===
@@ -108,7 +112,8 @@ impl Unread {
 
 impl<'a> Finder<'a> {
     pub(super) fn new(document: &'a Document<'a>, names: &'a Names) -> Self {
-        Self { document, names, schemas: Schemas::new(document, names), deprecated: Vec::new() }
+        let schemas = Schemas::new(document, names);
+        Self { document, names, schemas, deprecated: Vec::new(), contenders: Ranked::new() }
     }
 
     /// `shared` are the parameters of the operation's `path`.
@@ -121,6 +126,7 @@ impl<'a> Finder<'a> {
             (Vec::new(), BTreeMap::new(), Vec::new());
         let (mut headers, mut takes_multipart) = (BTreeMap::new(), false);
         self.deprecated.clear();
+        self.contenders.clear();
         // A parameter of the operation replaces one of the path.
         for parameter in document.items(shared).chain(document.items(operation.get("parameters"))) {
             match document.resolve(parameter) {
@@ -190,6 +196,7 @@ impl<'a> Finder<'a> {
             if self.deprecated.iter().any(|it| it.is_read_by(key)) {
                 declared.notes.insert(DEPRECATED);
             }
+            declared.choice = self.names.choice(key, &self.contenders);
             key.is_borrowed = id.is_some_and(|id| self.names.is_borrowed_by(id));
             if let Some(read) = body_with_key(key)
                 && let Some((other, _)) = bodies.iter().find(|(media, _)| media != read)
@@ -203,6 +210,7 @@ impl<'a> Finder<'a> {
 
     fn parameter(&mut self, parameter: &'a Part, has_form: bool) -> Candidate {
         let name = parameter.get("name").text();
+        self.contenders.extend(self.names.rank(name).map(|rank| (rank, name)));
         let key = Key {
             required: parameter.get("required").is_true(),
             max_length: self.schemas.max_length(&[parameter, parameter.get("schema")]),
@@ -242,6 +250,9 @@ impl<'a> Finder<'a> {
         };
         if !member.names.iter().flatten().all(|name| self.document.step(name)) {
             return None;
+        }
+        if !member.is_of_items() {
+            self.contenders.extend(&member.contenders);
         }
         let shown = cite(&member.pointer());
         let from = match (media, &*member.names) {

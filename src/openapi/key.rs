@@ -1,6 +1,10 @@
 //! The key that an operation declares, and the names by which it is recognised.
 
-use std::{cell::RefCell, collections::BTreeSet, fmt};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use oncegate_core::settings::cite;
 use sha2::{Digest, Sha256};
@@ -43,9 +47,14 @@ pub(crate) struct Key {
 /// The names of keys.
 pub(super) struct Names {
     known: Vec<String>,
+    /// How many of them come from `--key`. They are the first.
+    added: usize,
     /// Those that the file has.
     found: RefCell<BTreeSet<String>>,
 }
+
+/// Some names of keys as the file spells them, by their rank.
+pub(super) type Ranked<'a> = BTreeMap<usize, &'a str>;
 
 /// Makes `Idempotency-Key`, `idempotency_key` and `idempotencyKey` equal.
 pub(super) fn plain(name: &str) -> String {
@@ -57,7 +66,7 @@ pub(super) fn plain(name: &str) -> String {
 impl Names {
     pub(super) fn with(added: &[String]) -> Self {
         let known = added.iter().map(String::as_str).chain(USUAL_NAMES).map(plain).collect();
-        Self { known, found: RefCell::default() }
+        Self { known, added: added.len(), found: RefCell::default() }
     }
 
     /// The names that have got a rank, in the form of [`plain`].
@@ -71,6 +80,25 @@ impl Names {
         let rank = self.known.iter().position(|known| *known == name)?;
         self.found.borrow_mut().insert(name);
         Some(rank)
+    }
+
+    /// The note for an operation that has all these names, if its `key` has one from `--key` and leaves another out.
+    pub(super) fn choice(&self, key: &Key, all: &Ranked<'_>) -> Option<String> {
+        let used = key.header.as_deref().into_iter().chain(key.name_in_from());
+        let used: Vec<_> = used.filter_map(|name| self.rank(name)).collect();
+        let (rank, taken) = all.iter().find(|(it, _)| used.contains(it) && **it < self.added)?;
+        let left_out: Vec<_> = all.iter().filter(|(it, _)| !used.contains(it)).collect();
+        let (reason, cure) = if rank < left_out.first()?.0 {
+            ("the first --key wins", "change the flags")
+        } else {
+            ("the first --key wins only among names in the same place", "write its route yourself")
+        };
+        let left_out: Vec<_> = left_out.iter().map(|(_, name)| cite(name)).collect();
+        let (taken, left_out) = (cite(taken), left_out.join(" or "));
+        Some(format!(
+            "its key is {taken}, not {left_out}, because {reason}; a second request with the same \
+             {taken} gets 422, so if that can be meant, {cure} before the first start"
+        ))
     }
 
     /// Whether an operation has an id like `CancelPaymentByIdempotencyKey`.
@@ -88,9 +116,14 @@ impl Key {
         self.from.as_deref()?.strip_prefix("path:")
     }
 
+    /// The name of its parameter, field or member.
+    fn name_in_from(&self) -> Option<&str> {
+        self.from.as_deref()?.rsplit([':', '/']).next()
+    }
+
     /// Whether it is a value like a reference, which clients repeat in each step of a payment.
     pub(super) fn is_of_business(&self) -> bool {
-        let name = self.from.as_deref().and_then(|from| from.rsplit([':', '/']).next());
+        let name = self.name_in_from();
         self.placeholder().is_some() || name.is_some_and(|it| !USUAL_NAMES.contains(&&*plain(it)))
     }
 

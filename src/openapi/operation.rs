@@ -146,6 +146,7 @@ impl Operation {
         own.is_public &= other.is_public;
         own.has_security &= other.has_security;
         own.remark = own.remark.take().or(other.remark);
+        own.choice = own.choice.take().or(other.choice);
         own.notes.extend(other.notes);
         for (name, required) in &mut own.headers {
             *required &= other.headers.get(name) == Some(&true);

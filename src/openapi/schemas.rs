@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     document::{Document, MAX_CHAIN},
-    key::Names,
+    key::{Names, Ranked},
     part::Part,
 };
 
@@ -26,6 +26,8 @@ pub(super) struct Member<'a> {
     pub(super) is_deprecated: bool,
     /// Another member is as likely to be the key.
     pub(super) has_rival: bool,
+    /// Its name, and those of the members that it has won against.
+    pub(super) contenders: Ranked<'a>,
     rank: usize,
 }
 
@@ -102,6 +104,8 @@ impl<'a> Schemas<'a> {
         };
         best.has_rival |=
             found.iter().any(|it| it.order() == best.order() && it.names != best.names);
+        let others = found.iter().filter(|it| !it.is_of_items());
+        best.contenders.extend(others.flat_map(|it| &it.contenders));
         best.required &=
             best.names[0].is_some_and(|name| self.requires(schema, name, 0, &mut HashMap::new()));
         Ok(Some(best))
@@ -115,7 +119,16 @@ impl<'a> Schemas<'a> {
         let required = !is("nullable") && types.all(|it| it.text() != "null");
         let (names, max_length) = (vec![name], self.max_length(all));
         let is_deprecated = is("deprecated");
-        let member = Member { names, required, max_length, is_deprecated, has_rival: false, rank };
+        let contenders = Ranked::from([(rank, name?)]);
+        let member = Member {
+            names,
+            required,
+            max_length,
+            is_deprecated,
+            has_rival: false,
+            contenders,
+            rank,
+        };
         (!is("readOnly")).then_some(member)
     }
 

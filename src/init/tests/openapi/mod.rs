@@ -1,6 +1,7 @@
 //! Which routes an OpenAPI file gives, and what `check` says about other routes.
 
 mod advice;
+mod choices;
 mod forms;
 mod searches;
 
