@@ -95,6 +95,7 @@ mod receipts_verify;
 mod recipes;
 mod redirects;
 mod references;
+mod refused_credentials;
 mod release;
 mod release_after;
 mod reload;

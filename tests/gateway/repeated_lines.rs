@@ -11,7 +11,7 @@ use oncegate_testing::{
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::order_keys::logged_id;
+use crate::{order_keys::logged_id, redirects::moved};
 
 const UNKNOWN: &str = "oncegate_keys_unknown";
 
@@ -25,6 +25,91 @@ async fn a_retry_that_repeats_its_credential_runs_once_in_any_order_and_at_once(
         let upstream = Upstream::start();
         let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(rules)).await;
         repeated_lines::run_once([&gateway; 2], &upstream).await;
+    }
+}
+
+/// Each of these headers has the value `a` in the way that `lines` shows.
+fn spelled(key: &str, names: &[&str], lines: &[&str]) -> Request {
+    let all = names.iter().flat_map(|name| lines.iter().map(move |line| (name, line)));
+    all.fold(post(key).without("X-Api-Key"), |request, (name, line)| request.header(name, line))
+}
+
+const SPELLINGS: [&[&str]; 5] = [&["a"], &["a", "a"], &["a, a"], &["a,a,a"], &["a, a", "a"]];
+
+#[tokio::test]
+async fn joined_lines_run_once_in_any_order() {
+    for names in [&["X-Api-Key"][..], &["X-Api-Key", "Authorization"]] {
+        let upstream = Upstream::start();
+        let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+        for (number, first) in SPELLINGS.into_iter().enumerate() {
+            let key = format!("k{number}");
+            for lines in [first].into_iter().chain(SPELLINGS) {
+                let response = gateway.ask(&spelled(&key, names, lines)).await;
+                assert_eq!(response.status, 201, "{names:?}: {first:?}, then {lines:?}");
+            }
+            assert_eq!(upstream.executions(&key), 1, "{names:?}: {first:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_request_without_a_key_runs_once_however_it_repeats_its_token() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&spellings::routes(Config::to(upstream.address))).await;
+    for lines in SPELLINGS.into_iter().rev().chain([&["a, b"][..]]) {
+        let request = spelled("k", &["Authorization"], lines).caller("shop").to("/raw");
+        assert_eq!(gateway.ask(&request.without("Idempotency-Key")).await.status, 201);
+    }
+    assert_eq!(upstream.count(), 2);
+}
+
+#[tokio::test]
+async fn each_hop_runs_once_whichever_spelling_each_request_has() {
+    let upstream = Upstream::scripted(|received| match &*received.target {
+        "/v1/charges/0" => moved("1"),
+        "/v1/charges/1" => moved("2"),
+        _ => answer("201 Created", "", "paid"),
+    });
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for number in 0..27 {
+        let key = format!("k{number}");
+        let firsts = [number % 3, number / 3 % 3, number / 9].map(|at| SPELLINGS[at]);
+        for (hop, status) in [307, 307, 201].into_iter().enumerate() {
+            for lines in [firsts[hop]].into_iter().chain(SPELLINGS) {
+                let request =
+                    spelled(&key, &["X-Api-Key"], lines).to(&format!("/v1/charges/{hop}"));
+                assert_eq!(gateway.ask(&request).await.status, status, "{firsts:?}: {lines:?}");
+            }
+        }
+        assert_eq!(upstream.executions(&key), 3, "{firsts:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_lost_hop_is_one_unknown_key_for_all_spellings() {
+    let upstream = Upstream::start();
+    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    for (first, second) in [(1, 2), (2, 1), (2, 2), (2, 3)] {
+        let key = format!("k-{first}-{second}");
+        let hop = |lines| pay(&key, lines).to("/v1/charges/");
+        upstream.now(|_| moved("/v1/charges/"));
+        gateway.ask(&pay(&key, first)).await;
+        upstream.now(|_| vec![Step::Close]);
+        assert_eq!(gateway.ask(&hop(second)).await.status, 502);
+        upstream.now(|_| answer("201 Created", "", "paid"));
+        for lines in 1..=3 {
+            assert_eq!(gateway.ask(&hop(lines)).await.code(), "outcome-unknown");
+        }
+
+        let listed = gateway.ask_api("/api/v1/keys?state=unknown").await;
+        let [unknown] = &listed["keys"].as_array().unwrap()[..] else { panic!("{listed}") };
+        assert_eq!(gateway.look_up(&key).await["id"], unknown["id"], "{key}");
+        let release = format!("release --yes {} --reason checked", unknown["id"].as_str().unwrap());
+        assert_eq!(gateway.keys(&release).await.0, 0);
+        for lines in [3, 1, 2] {
+            assert_eq!(gateway.ask(&hop(lines)).await.status, 201);
+        }
+        assert_eq!(upstream.executions(&key), 3, "{key}");
     }
 }
 
@@ -69,7 +154,7 @@ async fn different_lines_are_different_callers() {
         &["a", "b", "a"],
         &["a", "A"],
         &["a", ""],
-        &["a, a"],
+        &["a, a, b"],
     ];
     for lines in callers {
         let add = |request: Request, line| request.header("X-Api-Key", line);

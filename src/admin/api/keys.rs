@@ -145,33 +145,37 @@ async fn find(api: &Api, name: &KeyName) -> Result<(KeyId, Option<Entry>), Probl
             };
             Problem::new(code, error)
         })?;
-    let Some(mut entry) = show_either(api, previous, key).await? else { return Ok((key, None)) };
-    let mut previous_hops = previous.into_iter().flat_map(KeyId::hops);
-    // An alias shows its key, and only that has hops.
+    // The previous id comes first, as it does for a retry.
+    let Some(mut entry) = show_first(api, previous.into_iter().chain([key]).collect()).await?
+    else {
+        return Ok((key, None));
+    };
+    // An alias shows its key, whose hops come first. If a hop has another spelling, its alias leads to it.
     let first = if Some(entry.key) == previous { key } else { entry.key };
+    let plain = api.directory.plain_name(name);
+    let plain = plain.as_ref().unwrap_or(name);
+    let aliases = [api.directory.previous_key_id(plain), api.directory.key_id(plain).ok()];
+    let starts: Vec<_> = [previous, Some(first)].into_iter().chain(aliases).flatten().collect();
     // After a redirect, the last hop has the outcome of the operation.
-    for hop in first.hops() {
+    for before in 0..KeyId::MAX_HOPS {
         if !entry.has_note(NoteKind::NextHop) {
             break;
         }
-        let Some(next) = show_either(api, previous_hops.next(), hop).await? else { break };
+        let hops = starts.iter().filter_map(|start| start.hops().nth(before)).collect();
+        let Some(next) = show_first(api, hops).await? else { break };
         entry = next;
     }
     Ok((key, Some(entry)))
 }
 
-/// Prefers the previous id, as a retry does.
-async fn show_either(
-    api: &Api,
-    previous: Option<KeyId>,
-    key: KeyId,
-) -> Result<Option<Entry>, Problem> {
-    if let Some(previous) = previous
-        && let Some(entry) = api.operator.show(previous).await?
-    {
-        return Ok(Some(entry));
+/// The entry of the first of these `keys` that exists.
+async fn show_first(api: &Api, keys: Vec<KeyId>) -> Result<Option<Entry>, Problem> {
+    for key in keys {
+        if let Some(entry) = api.operator.show(key).await? {
+            return Ok(Some(entry));
+        }
     }
-    Ok(api.operator.show(key).await?)
+    Ok(None)
 }
 
 pub(super) async fn shown(api: &Api, key: KeyId) -> Result<Response, Problem> {

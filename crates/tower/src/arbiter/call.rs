@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use http::HeaderValue;
+use http::{HeaderName, HeaderValue};
 use oncegate_core::{
     domain::{Annex, Fingerprint, IdempotencyKey, KeyId, Link, Origin, Subject},
     telemetry::{KeyNaming, RouteMetrics, trace::Trace},
@@ -31,6 +31,8 @@ pub(crate) struct KeyedCall {
     pub(crate) fingerprint: Fingerprint,
     /// The key as the client sent it. The arbiter needs it only for the log.
     pub(crate) idempotency_key: IdempotencyKey,
+    /// The header with the token for the route's verifier, if that is not `Authorization`.
+    pub(crate) token_header: Option<HeaderName>,
 
     pub(crate) origin: Origin,
     /// The key as a header, if it is to be stored with the intent.
@@ -83,8 +85,9 @@ pub(crate) struct PreviousCall {
 #[derive(Debug)]
 pub(crate) struct Alias {
     pub(super) call: Arc<KeyedCall>,
-    /// Whether the request got its verdict from the alias. The ledger then has nothing under its own ids.
-    has_decided: AtomicBool,
+    /// Whether the request got its verdict from the alias. The ledger then has nothing under its own ids. The
+    /// hops of the request share this flag.
+    has_decided: Arc<AtomicBool>,
 }
 
 /// Whether the client of a call has left before its verdict. A clone doesn't share the flag, and starts as `false`.
@@ -148,14 +151,34 @@ impl KeyedCall {
         if self.policy.takeover != Takeover::Never || self.has_resend_mark() {
             plain.change_both(|call| Arc::make_mut(&mut call.policy).retention.unknown = None);
         }
+        self.link(plain, Arc::default());
+    }
+
+    fn link(&mut self, mut plain: Self, has_decided: Arc<AtomicBool>) {
         let mut keys = vec![self.first_id(), self.key];
         keys.dedup();
         plain.origin.link = Some(Arc::new(Link::AliasOf(keys)));
-        self.alias = Some(Arc::new(Alias { call: Arc::new(plain), has_decided: false.into() }));
+        self.alias = Some(Arc::new(Alias { call: Arc::new(plain), has_decided }));
+    }
+
+    /// Changes the call under each of its ids, including those of its alias. `change` may change the ids.
+    pub(crate) fn change_all(&mut self, mut change: impl FnMut(&mut Self)) {
+        self.change_both(&mut change);
+        if let Some(alias) = self.alias.take() {
+            let mut plain = Self::clone(&alias.call);
+            plain.change_both(change);
+            self.link(plain, Arc::clone(&alias.has_decided));
+        }
+    }
+
+    /// The call under each of its ids, in the order in which they count.
+    pub(crate) fn under_each_id(&self) -> impl Iterator<Item = &Self> {
+        let spellings = [self].into_iter().chain(self.alias.as_ref().map(|alias| &*alias.call));
+        spellings.flat_map(|call| call.previous().map(Arc::as_ref).into_iter().chain([call]))
     }
 
     /// Changes the call under its previous id, and under its current one.
-    pub(crate) fn change_both(&mut self, mut change: impl FnMut(&mut Self)) {
+    fn change_both(&mut self, mut change: impl FnMut(&mut Self)) {
         if let Some(previous) = &mut self.previous {
             change(Arc::make_mut(&mut previous.call));
         }
@@ -248,6 +271,10 @@ impl KeyedCall {
             None => self.policy.takeover.allows_after(hold.attempt()),
         };
         is_resent || self.inquiry.is_some()
+    }
+
+    pub(super) fn has_credentials_of(&self, other: &Subject) -> bool {
+        self.subject.has_credentials_of(other, self.token_header.as_ref())
     }
 
     /// The refusal of a request that is no retry of `stored`.

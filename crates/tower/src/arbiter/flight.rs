@@ -11,7 +11,7 @@
 use std::{collections::hash_map::Entry, sync::Arc};
 
 use foldhash::HashMap;
-use oncegate_core::domain::{Fingerprint, KeyId, Record, StoredResponse};
+use oncegate_core::domain::{Fingerprint, KeyId, Record, StoredResponse, Subject};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, futures::Notified},
@@ -66,6 +66,9 @@ pub(super) enum Phase {
 pub(super) enum LeaderResult {
     Completed(Arc<Record>),
     Shared(Arc<StoredResponse>),
+    /// The API has refused the credentials of this request. A follower with other ones asks the ledger, because
+    /// they may be valid.
+    Denied(Arc<Subject>, Arc<StoredResponse>),
     Refused(Refusal),
     /// The leader's answer can't be shared. Each follower asks the ledger.
     AskLedger,
@@ -94,18 +97,17 @@ pub(super) struct Follower {
 // === impl LeaderResult ===
 
 impl LeaderResult {
-    pub(super) fn of<L, E>(judged: &Judged<L, E>) -> Self {
+    pub(super) fn of<L, E>(judged: &Judged<L, E>, request: &Arc<Subject>) -> Self {
         match &judged.verdict {
             Verdict::Executed { record, .. } | Verdict::Replay { record, .. } => {
                 Self::Completed(Arc::clone(record))
             }
             // The body was not kept, so only the leader's client has received it.
             Verdict::NotStored { response, .. } if response.is_tombstone() => Self::AskLedger,
-            // The API has refused the leader's credentials, but those of a follower may be valid.
             Verdict::NotStored { response, .. }
                 if matches!(response.status.as_u16(), 401 | 403) =>
             {
-                Self::AskLedger
+                Self::Denied(Arc::clone(request), Arc::clone(response))
             }
             Verdict::NotStored { response, .. } | Verdict::Shared { response } => {
                 Self::Shared(Arc::clone(response))

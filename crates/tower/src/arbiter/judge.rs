@@ -231,12 +231,19 @@ fn ended<L>(call: &KeyedCall, result: LeaderResult) -> WaitResult<L> {
         // On a route that always runs retries, this request gets its own attempt instead of the leader's result. It
         // may be a new event that only has the same content, such as a second webhook that says "this payment has
         // changed".
-        LeaderResult::Shared(_) | LeaderResult::Refused(Refusal::Unanswered { .. })
+        LeaderResult::Shared(_)
+        | LeaderResult::Denied(..)
+        | LeaderResult::Refused(Refusal::Unanswered { .. })
             if call.policy.takeover == Takeover::ALWAYS =>
         {
             WaitResult::StartOver
         }
-        LeaderResult::Shared(response) => WaitResult::Verdict(Verdict::Shared { response }),
+        LeaderResult::Denied(request, _) if !call.has_credentials_of(&request) => {
+            WaitResult::StartOver
+        }
+        LeaderResult::Shared(response) | LeaderResult::Denied(_, response) => {
+            WaitResult::Verdict(Verdict::Shared { response })
+        }
         // The leader has given up waiting for the key's lock. This request has a later deadline, so it starts over
         // and waits for the rest of its own time.
         LeaderResult::Refused(Refusal::InProgress)

@@ -109,6 +109,7 @@ fn call(
         subject,
         fingerprint,
         idempotency_key: key,
+        token_header: settings.verifier.as_ref().and_then(|it| it.token_header().cloned()),
         origin: Origin {
             route: Arc::clone(&settings.route),
             gateway: Arc::clone(&shared.gateway),

@@ -3,7 +3,10 @@
 use std::{error::Error, future::poll_fn, pin::Pin, sync::Arc, task::Poll};
 
 use bytes::Bytes;
-use http::{Extensions, HeaderMap, HeaderValue, Request, Response, StatusCode, response::Parts};
+use http::{
+    Extensions, HeaderMap, HeaderValue, Request, Response, StatusCode, header::WWW_AUTHENTICATE,
+    response::Parts,
+};
 use http_body::Body;
 use http_body_util::BodyExt;
 use hyper::ext::ReasonPhrase;
@@ -191,8 +194,16 @@ fn apply<B>(
         parts.headers.remove(Receipt::REPLAYED);
     }
     headers::strip_response(&mut parts.headers, parts.status);
-    let kept =
+    let mut kept =
         headers::storable_copy(&parts.headers, &settings.replay_header, &settings.drop_headers);
+    // Only the requests that wait get this copy. Their clients need the challenge of a 401 to log in.
+    if meaning != Meaning::Answered(Disposition::Store)
+        && !settings.drop_headers.contains(&WWW_AUTHENTICATE)
+    {
+        for challenge in parts.headers.get_all(WWW_AUTHENTICATE) {
+            kept.append(WWW_AUTHENTICATE, challenge.clone());
+        }
+    }
     let stored =
         StoredResponse { reason: reason(&parts), ..StoredResponse::new(parts.status, kept, body) };
     let stored = codec::as_stored(stored).compact();

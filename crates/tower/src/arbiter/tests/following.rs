@@ -84,16 +84,3 @@ async fn a_retry_waits_its_own_time_although_an_earlier_one_gives_up() {
     assert_eq!(refusal_of(&earlier), Refusal::InProgress);
     assert_eq!(answer_of(&later), 7);
 }
-
-/// The duplicate may have renewed its credentials.
-#[tokio::test(start_paused = true)]
-async fn a_duplicate_runs_itself_if_the_api_has_refused_the_credentials_of_the_first_request() {
-    for status in [401, 403] {
-        let world = World::new();
-        let first = world.request_ending("a", move |number| answered(number, status));
-
-        let (first, duplicate) = tokio::join!(first, world.request("a"));
-
-        assert_eq!((answer_of(&first), answer_of(&duplicate)), (1, 2), "{status}");
-    }
-}

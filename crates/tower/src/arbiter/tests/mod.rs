@@ -155,6 +155,7 @@ impl World {
             wait_until: self.wait.map(|wait| Instant::now() + wait),
             permit: Arc::new(self.in_flight.take(Some(scope), 1).unwrap()),
             idempotency_key: key,
+            token_header: None,
             inquiry: None,
             key_naming: KeyNaming::Plain,
             metrics: RouteMetrics::new("charges"),

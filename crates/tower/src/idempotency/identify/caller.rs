@@ -3,7 +3,7 @@
 use http::{Extensions, HeaderMap, request::Parts};
 use oncegate_core::domain::{
     Caller, CallerNames, CallerRule, CertificateNames, ClaimValues, Code, Connection, Scope,
-    Secret, Unidentified,
+    Secret, Unidentified, repeated_value,
 };
 
 use super::lack::{Lack, Reason};
@@ -94,21 +94,15 @@ fn certificate(extensions: &Extensions) -> Option<&CertificateNames> {
     Some(&extensions.get::<Connection>()?.certificate.as_deref()?.names)
 }
 
-/// Keeps one line of each header of a scope whose lines are all equal. `None` if that changes nothing.
-///
-/// Some clients append their credential again with each try, and many APIs read only the first line.
+/// Keeps one copy of each header of a scope that [repeats its value](repeated_value). `None` if that changes
+/// nothing.
 pub fn without_repeats(headers: &HeaderMap, settings: &Protection) -> Option<HeaderMap> {
-    if headers.len() == headers.keys_len() {
-        return None;
-    }
     let mut plain = None;
-    for name in settings.all_ids(None).flat_map(|rules| rules.scope.headers()) {
-        let mut lines = headers.get_all(name).iter();
-        if let (Some(first), Some(second)) = (lines.next(), lines.next())
-            && second == first
-            && lines.all(|line| line == first)
-        {
-            plain.get_or_insert_with(|| headers.clone()).insert(name, first.clone());
+    for rules in settings.all_ids(None) {
+        for name in rules.scope.headers() {
+            if let Some(value) = repeated_value(headers, name) {
+                plain.get_or_insert_with(|| headers.clone()).insert(name, value);
+            }
         }
     }
     plain

@@ -197,12 +197,15 @@ impl Sources<'_> {
         (Id { id, key: IdempotencyKey::absent(), subject, fingerprint }, is_by_bytes)
     }
 
-    /// For a request that repeats a line of its caller's header. `plain` is the caller with only one.
+    /// For a request that repeats the value of its caller's header. `plain` is the caller with only one.
     async fn of_repeated(&self, key: Key, subject: Arc<Subject>, plain: &Payer) -> Identity {
         let Self { payer, namespace, settings, threads } = *self;
         let mut plain_subject = Arc::clone(&subject);
         if let Some(headers) = without_repeats(&subject.headers, settings) {
             Arc::make_mut(&mut plain_subject).headers = headers;
+        }
+        if let Some(once) = plain_subject.with_plain_authorization() {
+            plain_subject = Arc::new(once);
         }
         let as_sent = Payer { plain: None, ..payer.clone() };
         let sent = Identity::of(key.clone(), &as_sent, subject, namespace, settings, threads).await;
@@ -217,16 +220,20 @@ impl Sources<'_> {
         let (rule, scope) = (&self.settings.scope, self.payer.scope);
         let (sent, mut is_by_bytes) = self.content_id(keyless, subject, rule, scope).await;
         let is_read = !is_by_bytes;
-        let mut plain = None;
+        let mut rewritten = None;
         if is_by_bytes || sent.subject.is_encoded() {
             let recipe = Arc::clone(&sent.fingerprint.recipe);
             let spell = move |subject: &Subject| subject.plain(&recipe);
-            if let Some(subject) = rewrite(&sent.subject, scope, self.threads, spell).await {
-                let id;
-                (id, is_by_bytes) = self.content_id(keyless, subject, rule, scope).await;
-                if id.id != sent.id {
-                    plain = Some(Box::new(self.spelling(id).await));
-                }
+            rewritten = rewrite(&sent.subject, scope, self.threads, spell).await;
+        }
+        // Such an id can contain `Authorization`, even if the scope doesn't.
+        let once = rewritten.as_ref().unwrap_or(&sent.subject).with_plain_authorization();
+        let mut plain = None;
+        if let Some(subject) = once.map(Arc::new).or(rewritten) {
+            let id;
+            (id, is_by_bytes) = self.content_id(keyless, subject, rule, scope).await;
+            if id.id != sent.id {
+                plain = Some(Box::new(self.spelling(id).await));
             }
         }
         Identity { sent: self.spelling(sent).await, plain, is_by_bytes, is_read }

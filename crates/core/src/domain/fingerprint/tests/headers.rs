@@ -25,7 +25,9 @@ fn are_equal(one: Lines<'_>, other: Lines<'_>) -> bool {
 fn a_retry_with_equal_lines_of_authorization_matches_a_digest_of_one_line_or_of_all_its_lines() {
     let recipe = Arc::new(Recipe::new(BodyMode::Raw, vec![AUTHORIZATION], true));
     let (ann, bob) = (("authorization", "ann"), ("authorization", "bob"));
-    let cases: [(Lines<'_>, Lines<'_>, bool); 6] = [
+    let cases: [(Lines<'_>, Lines<'_>, bool); 8] = [
+        (&[ann], &[("authorization", "ann, ann")], true),
+        (&[ann], &[("authorization", "ann, bob")], false),
         (&[ann], &[ann, ann, ann], true),
         (&[ann, ann], &[ann, ann], true),
         (&[ann], &[ann, bob], false),
@@ -122,4 +124,11 @@ fn ignored_fields_and_a_byte_order_mark_keep_the_version() {
     assert!(same(&Arc::new(ignoring), &form("a=1&at=1"), &form("at=2&a=1")));
     let json = comparing(BodyMode::Json);
     assert_eq!(json.for_bom("\u{feff}[1]".as_bytes()), Some(json));
+}
+
+#[test]
+fn the_header_of_a_verifier_has_a_credential_whatever_its_name_is() {
+    let [old, new] = ["old", "new"].map(|token| sent(&[("x-identity", token)]));
+    assert!(old.has_credentials_of(&new, None));
+    assert!(!old.has_credentials_of(&new, Some(&HeaderName::from_static("x-identity"))));
 }
