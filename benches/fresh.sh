@@ -87,14 +87,16 @@ start_gateway() {
 # pay SECONDS: sets `got`. The client's connections need local ports too, so it opens at most 500.
 pay() {
   local words i
+  client_count=$((client_count + 1))
   : >"$dir/payments"
-  read -ra words < <("$dir/client" id=$((++client_count)) port=8080 rate="$rate" seconds="$1" \
+  read -ra words < <("$dir/client" id="$client_count" port=8080 rate="$rate" seconds="$1" \
     in_flight=500 min_ms=0 max_ms=0 retry=0)
   for ((i = 0; i < ${#words[@]}; i += 2)); do got[${words[i]}]=${words[i + 1]}; done
 }
 
 check_payments() {
-  ((got[passed] == got[sent] && got[wrong] == 0)) || fail "only ${got[passed]} of ${got[sent]} payments passed"
+  ((got[passed] == got[sent] && got[wrong] == 0)) ||
+    fail "only ${got[passed]} of ${got[sent]} payments passed; the gateway's log ends with $(tail -n 1 "$dir/log-gateway")"
   (($(cut -d' ' -f1 "$dir/payments" | sort -u | wc -l) == got[passed])) || fail "nginx missed a payment"
   (($(wc -l <"$dir/payments") == got[passed])) || fail "a payment ran twice"
   ((got[sent] * 100 >= rate * duration * 99)) || fail "this machine is too slow for $rate payments a second"
