@@ -12,10 +12,10 @@
 # has the medians of the rounds. The CPU time includes the kernel's work for the gateway's packets. HTTPS
 # is TLS 1.3 with an RSA key of 2,048 bits. A real network adds a round trip to `fresh`, and two with HTTPS.
 #
-# Environment variables (all optional) and their defaults for `ports` and `cost`:
+# Environment variables (all optional) and their defaults:
 #   ONCEGATE   the program                          (builds a release)
-#   RATE       payments per second                  (2000 and 500)
-#   DURATION   seconds, in `cost` for each round    (60 and 20)
+#   RATE       payments per second                  (2000, and 100 for HTTPS)
+#   DURATION   seconds, in `cost` for each round    (60, and 30 in `cost`)
 #   ROUNDS     for `cost`                           (3)
 set -euo pipefail
 [[ -z ${ONCEGATE:-} ]] || ONCEGATE=$(realpath -e "$ONCEGATE")
@@ -23,10 +23,12 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . benches/tools.sh
 
 case $* in
-ports | 'ports https') scheme=${2:-http} rate=${RATE:-2000} duration=${DURATION:-60} ;;
-cost | 'cost http') scheme=${2:-https} rate=${RATE:-500} duration=${DURATION:-20} ;;
+ports | 'ports https') scheme=${2:-http} duration=${DURATION:-60} ;;
+cost | 'cost http') scheme=${2:-https} duration=${DURATION:-30} ;;
 *) fail "the arguments are: ports [https], or cost [http]" ;;
 esac
+# Debian 12's nginx needs about 3 ms of CPU time for a handshake, even if it resumes a session.
+if [[ $scheme == https ]]; then rate=${RATE:-100}; else rate=${RATE:-2000}; fi
 
 if [[ -z ${ONCEGATE_IN_NAMESPACE:-} ]]; then
   tests/tools/apt.sh nginx-light=nginx iproute2=ip openssl curl
