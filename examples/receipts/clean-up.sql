@@ -8,7 +8,7 @@
 DO $file$
 DECLARE
     chosen text := coalesce(nullif(current_setting('oncegate.receipts_table', true), ''), 'receipts');
-    -- The route's retention.unknown (7 days by default), plus its retention.completed (1 day), plus a margin.
+    -- The longer of 7 days and the route's receipts.within, plus its retention.completed (1 day), plus a margin.
     keep interval := '9 days';
     is_ours boolean := count(*) = 6 FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
         WHERE attrelid = to_regclass(chosen) AND relkind IN ('r', 'p')

@@ -125,7 +125,6 @@ fn recovery(rules: &Protection) -> Vec<String> {
         Resend::Never => "is refused until an operator decides".to_owned(),
         Resend::Blindly(attempts) => format!("runs again, up to {attempts} attempts in all"),
         Resend::WithKey(_) => "is sent with the same key, within the limits of `retry`".to_owned(),
-        Resend::WithReceipt { limits: None, .. } => "is sent with the same receipt".to_owned(),
         Resend::WithReceipt { .. } => {
             "is sent with the same receipt, within the limits of `receipts`".to_owned()
         }

@@ -79,7 +79,7 @@ const MINUTE_MILLIS: u64 = 60_000;
 /// Longer than `request_timeout`, so that the last resend ends before the API forgets its key.
 const MIN_MARGIN_MINUTES: u64 = 2;
 
-/// `within` must be shorter than `retention.unknown`, which is seven days with receipts.
+/// After this time, an unknown key goes to a person, however long the API keeps its keys.
 const MAX_WITHIN_MINUTES: u64 = 6 * 24 * 60;
 
 /// Each protected route of a new file has a line that begins like this.

@@ -92,7 +92,8 @@ test("keys that await a retry call for no action, and are left out of bulk decis
   await page.locator("#key").getByText("You need not decide").waitFor();
   assert.equal(await page.getByRole("button", { name: "It ran…" }).count(), 0);
   await page.getByText("Decide anyway").click();
-  await page.getByRole("button", { name: "It ran…" }).waitFor();
+  await page.getByRole("button", { name: "It did not run…" }).click();
+  await page.getByText("The API deletes old receipts").waitFor();
   await page.keyboard.press("Escape");
 
   await gateway.cut("order-1");

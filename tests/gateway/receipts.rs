@@ -1,10 +1,12 @@
 //! With `receipts`, each payment runs exactly once, and no lost response needs a person.
 
-use std::{collections::HashSet, iter::repeat_n};
+use std::{collections::HashSet, iter::repeat_n, time::Duration};
 
 use oncegate::IdempotencyLayer;
+use oncegate_core::domain::Clock;
 use oncegate_testing::{
-    Answer, Config, Fault, Gateway, ReceiptApi, Step, Upstream, answer, eventually, get, post,
+    Answer, Config, Fault, Gateway, Home, ReceiptApi, Step, Upstream, answer, eventually, get,
+    post, run,
 };
 use tower::{Layer, ServiceExt, service_fn};
 
@@ -47,7 +49,7 @@ async fn a_crash_before_or_after_the_commit_is_invisible_and_pays_once() {
 
 #[tokio::test]
 #[ignore = "is slow: run tests/run.sh"]
-async fn retries_are_sent_without_a_limit_and_page_nobody() {
+async fn any_number_of_retries_is_sent_and_pages_nobody() {
     let api = ReceiptApi::start();
     let (gateway, _home) = Gateway::start(&config(&api)).await;
     api.fails(repeat_n(Fault::crash_after(), 3 * 5));
@@ -69,6 +71,62 @@ async fn retries_are_sent_without_a_limit_and_page_nobody() {
     assert!(key["awaits_retry_until"].is_string() && key["request"]["path"].is_null(), "{key}");
     is_paid(&gateway.ask(&post("k")).await, 1);
     gateway.metric_is(AWAITING, &[], 0.0).await;
+}
+
+#[tokio::test]
+async fn retries_end_before_a_provider_forgets_its_key_and_the_key_then_waits_for_a_person() {
+    for (rules, hours, expires) in [
+        ("receipts: true", 23, false),
+        ("receipts: { attempts: 5 }, retention: { unknown: never }", 23, false),
+        ("receipts: true, retention: { unknown: 7d }", 23, true),
+        ("receipts: { attempts: 5 }, retention: { unknown: 2h }", 2, true),
+        ("receipts: { within: 6d }", 6 * 24, false),
+    ] {
+        let api = ReceiptApi::start();
+        let (gateway, _home) = Gateway::start(&Config::to(api.upstream.address).rules(rules)).await;
+        lose(&api, &gateway, "k").await;
+
+        let key = gateway.look_up("k").await;
+        let end = Clock::system().wall().after(Duration::from_hours(hours));
+        let last_hour = end.before(Duration::from_hours(1)).to_rfc3339()..=end.to_rfc3339();
+        let until = key["awaits_retry_until"].as_str().unwrap().to_owned();
+        assert!(last_hour.contains(&until), "{rules}: {until}");
+        assert_eq!(key["expires_at"].is_string(), expires, "{rules}");
+    }
+}
+
+#[tokio::test]
+async fn check_warns_of_retries_that_can_outlast_the_usual_clean_up() {
+    let api = ReceiptApi::start();
+    for (within, is_warned) in [("7d", false), ("8d", true)] {
+        let rules = format!("receipts: {{ within: {within} }}");
+        let home = Home::new();
+        home.write(&Config::to(api.upstream.address).rules(&rules));
+
+        let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
+
+        let said = String::from_utf8([checked.stdout, checked.stderr].concat()).unwrap();
+        assert_eq!(said.contains("has deleted its receipt"), is_warned, "{said}");
+    }
+}
+
+#[tokio::test]
+async fn a_release_warns_that_the_receipt_may_be_gone() {
+    for (rules, is_warned) in [("receipts: true", true), ("receipts: false", false)] {
+        let api = ReceiptApi::start();
+        let (gateway, _home) = Gateway::start(&Config::to(api.upstream.address).rules(rules)).await;
+        api.fails([Fault::After(answer("502 Bad Gateway", "", ""))]);
+        gateway.ask(&post("k")).await;
+        let (key, admin) = (gateway.look_up("k").await, format!("http://{}", gateway.admin));
+        let id = key["id"].as_str().unwrap();
+
+        let released =
+            run(&["keys", "release", id, "--reason", "r", "--yes", "--admin", &admin]).await;
+
+        let said = String::from_utf8(released.stderr).unwrap();
+        assert!(released.status.success(), "{said}");
+        assert_eq!(said.contains("The API deletes old receipts"), is_warned, "{said}");
+    }
 }
 
 #[tokio::test]
@@ -99,8 +157,7 @@ async fn a_payment_in_flight_runs_once_if_a_first_key_secret_is_added_as_check_a
     api.upstream.received(1).await;
     gateway.kill();
 
-    let checked =
-        oncegate_testing::run(&["check", "--config", home.file().to_str().unwrap()]).await;
+    let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;
     let said = String::from_utf8([checked.stdout, checked.stderr].concat()).unwrap();
     let warning = said.lines().find(|line| line.contains("[receipts-guessable]")).unwrap();
     assert!(warning.contains("`previous_key_secret: none`"), "{warning}");

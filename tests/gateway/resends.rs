@@ -89,8 +89,7 @@ async fn settings_that_defeat_the_limits_of_resends_are_refused() {
         (&*format!("{RETRY}, forward_key: strip"), "hides the key"),
         (&format!("{RETRY}, retention: {{ unknown: 23h }}"), "must be shorter"),
         (&format!("{RETRY}, receipts: {{ attempts: 5 }}"), "retries that have no receipt"),
-        ("receipts: { within: 8d }", "must be shorter"),
-        ("receipts: {}", "has no limits"),
+        ("receipts: { within: 8d }, retention: { unknown: 7d }", "must be shorter"),
     ] {
         let (_, said) = Home::new().fail(&Config::to(upstream.address).rules(rules)).await;
         assert!(said.contains(error), "{said}");

@@ -164,7 +164,7 @@ groups:
             4. If it ran, use `oncegate keys resolve`. If a provider has a charge that your database lacks, don't
             release the key, not even after a refund. Resolve it before you refund, as the runbook says under
             OncegateRetryOverdue. Only if you are sure that nothing was charged, use `oncegate keys release`.
-            5. If the key expires, as with receipts after 7 days, decide before that. A retry then runs.
+            5. If the key expires, as a webhook's does after 7 days, decide before that. A retry then runs.
           runbook_url: docs/runbook.md#oncegatekeysunknown
 
       - alert: OncegateRefuses

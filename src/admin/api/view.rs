@@ -3,7 +3,10 @@
 use std::{borrow::Cow, collections::BTreeMap, ops::Not, time::Duration};
 
 use oncegate_core::{
-    domain::{BodyMode, Cause, Clock, KeyId, NoteKind, Probed, Timestamp, is_releasable_failure},
+    domain::{
+        BodyMode, Cause, Clock, Forwarded, KeyId, NoteKind, Probed, Timestamp,
+        is_releasable_failure,
+    },
     telemetry::{Act, Noted, noted},
 };
 use oncegate_ledger::{Answer, Entry, KeyState, Page};
@@ -41,6 +44,9 @@ struct View<'a> {
     awaits_retry_until: Option<String>,
     /// Why a route that resends unknown keys doesn't resend this one.
     not_resent: Option<Value>,
+    /// Whether the attempts of an unknown key have carried a receipt, which the key can outlive.
+    #[serde(skip_serializing_if = "Not::not")]
+    sent_with_receipt: bool,
     probe: Option<Value>,
     /// What `release_after` still needs.
     release_after: Option<Value>,
@@ -172,6 +178,8 @@ fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
         not_resent: resent
             .and_then(Result::err)
             .map(|why| json!({ "reason": why.code(), "detail": why.to_string() })),
+        sent_with_receipt: entry.state == KeyState::Unknown
+            && entry.annex().resend.as_ref().is_some_and(|it| it.forwarded == Forwarded::Receipt),
         probe: entry.probed.map(probe),
         release_after: directory
             .release_condition(entry)

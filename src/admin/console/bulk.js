@@ -45,13 +45,13 @@ const ACTIONS = {
     button: (count) => `Release ${several(count, "key")}`,
     result: (count) => `Released ${several(count, "key")}.`,
     doubt: "may be released",
-    fields: () => [
+    fields: (_status, keys) => [
       consequence(
         "The next retry of each runs the payment.",
         "Payments that ran after all run twice.",
         true,
       ),
-      beforeRelease(),
+      beforeRelease(keys),
       confirmation("I have checked at the API that none of these payments ran."),
     ],
     option: "--ids keys.txt",
@@ -98,7 +98,7 @@ class Batch {
       "form",
       { submit: (event) => this.#run(event) },
       element("h2", { id: "bulk-title" }, texts.title(keys.length)),
-      texts.fields(this.#status),
+      texts.fields(this.#status, keys),
       warningIfEarly(keys),
       fill(this.#list, this.#rows.map(({ item }) => item)),
       this.#signed.fields,

@@ -36,14 +36,16 @@ export const consequence = (text, warning, isRisk = false) =>
     element("b", {}, warning),
   );
 
-/** The ways in which a payment can run, or have run, although a search finds nothing. */
-export const beforeRelease = () =>
+/** The ways in which the payment of one of the `keys` can run twice, although a search finds nothing. */
+export const beforeRelease = (keys) =>
   element(
     "p.note",
     {},
     "A stalled server of the API can still run a payment, so restart it or let it finish. " +
       "Check that your search covers pending payments and all your providers. " +
       "If a provider has a charge, don’t release the key, not even after a refund.",
+    keys.some((key) => key.sent_with_receipt) &&
+      " The API deletes old receipts, so don’t rely on a receipt to stop a second run.",
   );
 
 /** A box that must be ticked. */

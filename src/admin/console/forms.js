@@ -67,7 +67,7 @@ export function release(key, end) {
   return form.show(
     consequence("The next retry runs the payment.", "If it ran after all, it runs twice.", true),
     hasFound(key) && element("p.problem", {}, "Careful: the API knows something with this key."),
-    beforeRelease(),
+    beforeRelease([key]),
     confirmation(
       "I have checked at the API that this payment did not run.",
       element("small", {}, element("span.found", {}, found(key))),

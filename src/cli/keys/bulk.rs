@@ -11,7 +11,7 @@ use super::{
     arguments::{Answer, ApiArguments, Decision, Released},
     batch::{Action, Batch, LeftOut, Prepared, Why, decide_all, is_not_found},
     client,
-    decide::{completed_of, headers, is_absent, release_of, resolve_of, risk},
+    decide::{about_receipts, completed_of, headers, is_absent, release_of, resolve_of, risk},
     file::{self, Expected, Row},
     filter::Filter,
     input, list,
@@ -107,9 +107,12 @@ pub(super) async fn release(
             "The API may still be working on some of them for {seconds} seconds. Wait before you decide.\n"
         ),
     };
+    let receipt = about_receipts(&keys);
     let question = format!(
-        "{wait}The next retry of each runs. If an operation ran after all, it runs twice. Release"
+        "{wait}{}The next retry of each runs. If an operation ran after all, it runs twice. Release",
+        receipt.unwrap_or_default()
     );
+    note.extend(receipt.map(|text| format!("warning: {text}")));
     if released.completed && !keys.is_empty() {
         note.extend(["warning: for each key, ", risk(&keys), "\n"]);
     }

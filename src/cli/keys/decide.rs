@@ -23,6 +23,9 @@ const MAY_BE_PAID: &str =
 const MAY_BE_CHARGED: &str =
     "an order's 4xx can follow a charge; if it did, the next request pays the order twice";
 
+const OLD_RECEIPT: &str =
+    "The API deletes old receipts, so don't rely on a receipt to stop a second run.\n";
+
 const NO_BODY: &str = "warning: the response has no body; add --body or --no-body\n";
 
 pub(super) async fn resolve(
@@ -93,10 +96,12 @@ pub(super) async fn release(
             "the key is completed; to let its request run again, add --completed (key-completed)";
         return Err(Failed::Refused(hint.to_owned()));
     }
-    let mut note = String::new();
+    let receipt = about_receipts(std::slice::from_ref(&key));
+    let mut note = receipt.map_or_default(|text| format!("warning: {text}"));
     // The gateway refuses all other keys, and says why.
     if !decision.yes && key["state"] == "unknown" {
-        let text = format!("{}\n{}", table::key(&key), consequence(&key));
+        let receipt = receipt.unwrap_or_default();
+        let text = format!("{}\n{receipt}{}", table::key(&key), consequence(&key));
         note += &ask_or_note(confirm, &text, "released")?;
     }
     let (id, token) = looked_at(&key, decision);
@@ -143,6 +148,11 @@ pub(super) fn risk(keys: &[Value]) -> &'static str {
     } else {
         RUNS_AGAIN
     }
+}
+
+/// The warning about a release of these unknown keys, if one of them can outlive its receipt.
+pub(super) fn about_receipts(keys: &[Value]) -> Option<&'static str> {
+    keys.iter().any(|key| key["sent_with_receipt"] == true).then_some(OLD_RECEIPT)
 }
 
 /// Takes the lock of a key from a holder that can't be working anymore.

@@ -56,15 +56,15 @@ fn first_day(stored: &[u8], routes: &[&str], unknown: &UnknownKeys) -> Option<u6
 }
 
 #[test]
-fn only_receipts_let_the_unknown_keys_of_clients_expire_by_default() {
-    let week = Some(Duration::from_hours(7 * 24));
+fn the_unknown_keys_of_clients_expire_only_by_a_written_retention() {
     for (fields, unknown) in [
         ("required: true", None),
-        ("receipts: False", None),
         ("unknown_outcome: retry", None),
-        ("receipts: true", week),
-        ("receipts: { within: 23h }, retention: { completed: 2d }", week),
+        ("receipts: true", None),
+        ("receipts: true, retention: { unknown: never }", None),
+        ("receipts: { within: 23h }, retention: { completed: 2d }", None),
         ("receipts: true, retention: { unknown: 2h }", Some(Duration::from_hours(2))),
+        ("receipts: { attempts: 5 }, retention: { unknown: 23h }", Some(Duration::from_hours(23))),
     ] {
         let model = model(&[&route("pay", &[OLD, fields])]);
         let rules = model.routes[0].idempotency.as_ref().unwrap();
@@ -81,7 +81,7 @@ fn a_previous_value_gets_a_date_whatever_retentions_the_ledger_has_seen() {
         (&[&[OLD, WEEK], &[BOTH, WEEK], &[BOTH]], 9),
         // An upgrade, a rollback and a second upgrade come before it.
         (&[&[OLD, WEEK], &[OLD], &[OLD, WEEK], &[OLD], &[BOTH]], 9),
-        (&[&[OLD], &[BOTH], &[BOTH, "receipts: true"]], 9),
+        (&[&[OLD], &[BOTH], &[BOTH, WEEK]], 9),
         (&[&[OLD], &[OLD, WEEK], &[BOTH, WEEK]], 9),
     ];
     for (files, day) in cases {
@@ -132,7 +132,7 @@ fn an_old_key_that_is_sent_again_still_counts_as_an_old_one() {
 
 #[test]
 fn the_date_of_one_route_does_not_end_the_longer_wait_of_another() {
-    let routes = |scope| [route("pay", &[scope]), route("refund", &[scope, "receipts: true"])];
+    let routes = |scope| [route("pay", &[scope]), route("refund", &[scope, WEEK])];
     let ([old_pay, old_refund], [pay, refund]) = (routes(OLD), routes(BOTH));
     let mut stored = rules(&[&old_pay, &old_refund]).text();
     run(&mut stored, &rules(&[&pay, &refund]), UnknownKeys::new(), 0);

@@ -18,7 +18,7 @@ pub struct ResendMark {
     pub since: Timestamp,
     pub length: Duration,
     pub forwarded: Forwarded,
-    /// `None` with `receipts: true`.
+    /// `None` if a release up to 0.12.0 stored the mark for `receipts: true`.
     pub limit: Option<AttemptLimit>,
 }
 
@@ -160,7 +160,7 @@ impl fmt::Display for NotResent {
             Self::NoEcho => "a server without the receipt middleware has run the request",
             Self::Suspended => "`receipts` is suspended until a reload",
             Self::TooLate => {
-                "the first attempt is older than `within` or `retention.unknown`, so the API may have forgotten it"
+                "the first attempt is older than `within`, so the API or its provider may have forgotten it"
             }
             Self::TooManyAttempts => "the key has used all its `attempts`",
             Self::WrongClock => "the first attempt is dated in the future, so a clock is or was wrong",

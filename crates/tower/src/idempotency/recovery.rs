@@ -38,9 +38,7 @@ pub enum Resend {
     /// `receipts`: the API records a receipt in the transaction of the payment.
     WithReceipt {
         guarantee: Guarantee,
-        limits: Option<ResendLimits>,
-        /// For how long the API certainly keeps a receipt.
-        retention: Option<Duration>,
+        limits: ResendLimits,
     },
 }
 
@@ -67,11 +65,9 @@ impl Recovery {
     pub fn of(settings: &Protection) -> Self {
         let policy = &settings.policy;
         let resend = match (settings.receipts.clone(), settings.resend_limits.clone()) {
-            (Some(guarantee), limits) => {
-                Resend::WithReceipt { guarantee, limits, retention: policy.retention.unknown }
-            }
+            (Some(guarantee), Some(limits)) => Resend::WithReceipt { guarantee, limits },
             (None, Some(limits)) => Resend::WithKey(limits),
-            (None, None) => match policy.takeover {
+            (_, None) => match policy.takeover {
                 Takeover::Never => Resend::Never,
                 Takeover::UpTo(attempts) => Resend::Blindly(attempts),
             },
@@ -111,16 +107,10 @@ impl Recovery {
         self.guarantees().for_each(Guarantee::reset_metric);
     }
 
-    /// For how long the API certainly keeps a receipt. `None` without `receipts`, or while it is suspended.
-    pub(super) fn receipt_retention(&self) -> Option<Duration> {
-        let Resend::WithReceipt { guarantee, retention, .. } = &self.resend else { return None };
-        retention.filter(|_| guarantee.holds())
-    }
-
     /// Whether the route has `receipts.attempts`.
     pub(super) fn limits_attempts_of_receipts(&self) -> bool {
         let Resend::WithReceipt { limits, .. } = &self.resend else { return false };
-        limits.as_ref().is_some_and(|limits| limits.attempts != ResendLimits::ANY_ATTEMPTS)
+        limits.attempts != ResendLimits::ANY_ATTEMPTS
     }
 
     pub fn has_probe(&self) -> bool {
@@ -137,8 +127,8 @@ impl Recovery {
         let resends = match &self.resend {
             Resend::Never | Resend::Blindly(_) => Resends::WithoutGuarantee,
             Resend::WithKey(_) => Resends::WithKey,
-            Resend::WithReceipt { guarantee, limits, .. } => {
-                Resends::WithReceipt { is_limited: limits.is_some(), holds: guarantee.holds() }
+            Resend::WithReceipt { guarantee, .. } => {
+                Resends::WithReceipt { holds: guarantee.holds() }
             }
         };
         Terms { resends, has_probe: self.has_probe() }
@@ -150,20 +140,17 @@ impl Recovery {
         clock: &Clock,
         form: impl FnOnce() -> KeyForm,
     ) -> Option<ResendMark> {
-        let (forwarded, length, limits) = match &self.resend {
-            Resend::Never | Resend::Blindly(_) => return None,
+        let (forwarded, limits) = match &self.resend {
             Resend::WithKey(limits) => {
-                let to = Arc::clone(&limits.destination);
-                (Forwarded::Key { to, form: form() }, limits.within?, Some(limits))
+                (Forwarded::Key { to: Arc::clone(&limits.destination), form: form() }, limits)
             }
-            Resend::WithReceipt { limits, .. } => {
-                let (retention, limits) = (self.receipt_retention()?, limits.as_ref());
-                let within = limits.and_then(|limits| limits.within);
-                (Forwarded::Receipt, within.unwrap_or(retention), limits)
+            Resend::WithReceipt { guarantee, limits } if guarantee.holds() => {
+                (Forwarded::Receipt, limits)
             }
+            Resend::Never | Resend::Blindly(_) | Resend::WithReceipt { .. } => return None,
         };
-        let limit = limits.map(|limits| AttemptLimit { max: limits.attempts, unsent: 0 });
-        Some(ResendMark { since: clock.wall(), length, forwarded, limit })
+        let limit = Some(AttemptLimit { max: limits.attempts, unsent: 0 });
+        Some(ResendMark { since: clock.wall(), length: limits.within, forwarded, limit })
     }
 }
 
@@ -172,7 +159,7 @@ impl Recovery {
 impl Protection {
     /// Whether the route has `receipts` or `retry.within`.
     pub fn resends(&self) -> bool {
-        self.receipts.is_some() || self.resend_limits.is_some()
+        self.resend_limits.is_some()
     }
 
     /// Until when the retry of a key is sent, or why it isn't. `None` unless the key is unknown and the

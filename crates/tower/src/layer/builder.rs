@@ -59,8 +59,8 @@ impl Builder {
     /// must record it in the transaction of the payment, as `docs/lost-responses/receipt-protocol.md` describes.
     /// **Otherwise a retry runs again.**
     ///
-    /// To limit those retries, [`set`](Self::set) `idempotency.receipts.within` and
-    /// `idempotency.receipts.attempts`.
+    /// Retries run for 23 hours after the first attempt. For other limits, [`set`](Self::set)
+    /// `idempotency.receipts.within` and `idempotency.receipts.attempts`.
     pub fn receipts(self) -> Self {
         self.set("idempotency.receipts", true)
     }

@@ -72,7 +72,6 @@ pub(super) enum Resends {
     WithoutGuarantee,
     WithKey,
     WithReceipt {
-        is_limited: bool,
         /// False once a successful response has lacked the echo, which shows that a server has no receipt
         /// middleware.
         holds: bool,
@@ -104,7 +103,7 @@ pub(super) fn decide(result: SendResult, Terms { resends, has_probe }: Terms) ->
     let (fate, should_retry) = match result {
         SendResult::Response { head, by_route, is_decline } => {
             let fate = of_response(head, by_route, is_decline, resends);
-            let is_resent = matches!(resends, Resends::WithReceipt { holds: true, .. });
+            let is_resent = matches!(resends, Resends::WithReceipt { holds: true });
             (fate, (is_resent && fate != Fate::Answered(Meaning::Answered(Store))).then_some(true))
         }
         SendResult::Broken(head) if head.source.is_unsent => (Fate::NotSent, None),
@@ -118,8 +117,7 @@ pub(super) fn decide(result: SendResult, Terms { resends, has_probe }: Terms) ->
         }
         SendResult::Broken(_) => (Fate::Lost, None),
         SendResult::Refused { is_marked, can_settle } => match resends {
-            Resends::WithReceipt { holds: false, .. } if is_marked => (Fate::Lost, Some(has_probe)),
-            Resends::WithReceipt { is_limited: false, .. } if is_marked => (Fate::Lost, Some(true)),
+            Resends::WithReceipt { holds: false } if is_marked => (Fate::Lost, Some(has_probe)),
             // Whether a retry can get a response depends on the number of attempts, which `can_settle` takes
             // from the ledger.
             Resends::WithReceipt { .. } | Resends::WithKey | Resends::WithoutGuarantee => {
@@ -134,11 +132,8 @@ pub(super) fn decide(result: SendResult, Terms { resends, has_probe }: Terms) ->
 fn of_response(head: HeadFacts, by_route: Meaning, is_decline: bool, resends: Resends) -> Fate {
     let HeadFacts { status, source: ResponseSource { is_unsent, is_echoed }, is_retry, is_resend } =
         head;
-    let (has_receipts, is_limited) = match resends {
-        Resends::WithoutGuarantee => (false, false),
-        Resends::WithKey => (false, true),
-        Resends::WithReceipt { is_limited, .. } => (true, is_limited),
-    };
+    let has_receipts = matches!(resends, Resends::WithReceipt { .. });
+    let is_limited = resends != Resends::WithoutGuarantee;
     let is_kept = Receipt::keeps(status);
     // With receipts, the first arm below handles the responses that the API has committed. Any other failure comes
     // from outside the middleware, or its transaction was rolled back. In both cases, it does not show whether

@@ -4,9 +4,8 @@ use super::*;
 
 const PLAIN: Resends = Resends::WithoutGuarantee;
 const KEY: Resends = Resends::WithKey;
-const RECEIPT: Resends = Resends::WithReceipt { is_limited: false, holds: true };
-const LIMITED: Resends = Resends::WithReceipt { is_limited: true, holds: true };
-const SUSPENDED: Resends = Resends::WithReceipt { is_limited: false, holds: false };
+const RECEIPT: Resends = Resends::WithReceipt { holds: true };
+const SUSPENDED: Resends = Resends::WithReceipt { holds: false };
 
 const STORE: Fate = Fate::Answered(Meaning::Answered(Store));
 const RELEASE: Fate = Fate::Answered(Meaning::Answered(Release));
@@ -77,18 +76,16 @@ fn each_ending_has_its_outcome_and_its_advice() {
         (RECEIPT, "429 release", RELEASE, Some(true)),
         (RECEIPT, "429 release resend", UNKNOWN, Some(true)),
         (RECEIPT, "503 unknown resend unsent", UNKNOWN, Some(true)),
-        (RECEIPT, "503 release echoed", RELEASE, Some(true)),
         (RECEIPT, "201 broken echoed", Fate::Lost, None),
         (RECEIPT, "502 broken", Fate::Lost, None),
-        (RECEIPT, "refused marked", Fate::Lost, Some(true)),
         (RECEIPT, "refused", Fate::Lost, Some(false)),
-        // With limits, a handler that may have called its provider uses up an attempt.
-        (LIMITED, "503 release echoed", UNKNOWN, Some(true)),
-        (LIMITED, "503 release", RELEASE, Some(true)),
-        (LIMITED, "429 release echoed", RELEASE, Some(true)),
-        (LIMITED, "402 release retry decline", UNKNOWN, Some(true)),
-        (LIMITED, "refused marked", Fate::Lost, Some(false)),
-        (LIMITED, "refused marked settles", Fate::Lost, Some(true)),
+        // A handler that may have called its provider uses up an attempt.
+        (RECEIPT, "503 release echoed", UNKNOWN, Some(true)),
+        (RECEIPT, "503 release", RELEASE, Some(true)),
+        (RECEIPT, "429 release echoed", RELEASE, Some(true)),
+        (RECEIPT, "402 release retry decline", UNKNOWN, Some(true)),
+        (RECEIPT, "refused marked", Fate::Lost, Some(false)),
+        (RECEIPT, "refused marked settles", Fate::Lost, Some(true)),
         // A server lacks the middleware, so nobody is told to retry.
         (SUSPENDED, "201 store retry", STORE, None),
         (SUSPENDED, "500 store", UNKNOWN, None),

@@ -11,7 +11,6 @@ pub mod policy;
 mod probe;
 mod probe_fields;
 pub mod protection;
-pub mod receipt_defaults;
 mod references;
 pub mod resend;
 mod responses;

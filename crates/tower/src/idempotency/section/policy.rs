@@ -63,7 +63,7 @@ pub(super) const RETENTION: &[Field] = &[
             Shape::Number(Measure::Duration, SECOND..=3650 * DAY),
             Shape::OneOf(&["never"]),
         ]),
-        "How long an unknown outcome is remembered. With `never`, until it is decided. With `receipts` or a webhook, the default is `7d`.",
+        "How long an unknown outcome is remembered. With `never`, until it is decided. With a webhook, the default is `7d`.",
     ),
 ];
 

@@ -177,9 +177,9 @@ section! {
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",
             RECEIPTS,
-            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent, and each payment runs exactly once. A section in place of `true` gives the same guarantee, and also limits those retries.",
+            "If true, you guarantee that every server of the API records `Idempotency-Receipt` in the transaction of the payment. Retries of unknown keys are then sent for 23 hours, and each payment runs exactly once. A section in place of `true` gives the same guarantee, with other limits.",
         ) => Some(guarantee(rules, route.name, "receipts")),
-        /// Set with limits in `receipts`, or with `retry.within`.
+        /// Set with `receipts`, or with `retry.within`.
         pub resend_limits: Option<ResendLimits> => Some(resend::read(facts)),
         /// Stored with each intent.
         pub references: Option<Arc<ReferenceRules>> = Field::optional(

@@ -85,7 +85,7 @@ pub(super) fn is_id_signed(is_standard: bool, header: &str, from: &[String]) -> 
 }
 
 /// Sets the field at `path`, unless the file has it.
-pub(super) fn assume(section: &mut Node, path: &[&str], value: &str, span: Span) {
+fn assume(section: &mut Node, path: &[&str], value: &str, span: Span) {
     let (Kind::Mapping(entries), [key, rest @ ..]) = (&mut section.kind, path) else { return };
     let index = entries.iter().position(|entry| entry.key == *key).unwrap_or_else(|| {
         let value = Node::assumed(if rest.is_empty() { value } else { "{}" }, span);
@@ -95,7 +95,7 @@ pub(super) fn assume(section: &mut Node, path: &[&str], value: &str, span: Span)
     assume(&mut entries[index].value, rest, value, span);
 }
 
-pub(super) fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> {
+fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> {
     path.iter().try_fold(node, |node, key| {
         let Kind::Mapping(entries) = &mut node.kind else { return None };
         entries.iter_mut().find(|entry| entry.key == *key).map(|entry| &mut entry.value)
@@ -103,14 +103,14 @@ pub(super) fn at<'a>(node: &'a mut Node, path: &[&str]) -> Option<&'a mut Node> 
 }
 
 /// The only item of a list can stand alone.
-pub(super) fn items(list: &mut Node) -> &mut [Node] {
+fn items(list: &mut Node) -> &mut [Node] {
     match list {
         Node { kind: Kind::Sequence(items), .. } => items,
         only => std::slice::from_mut(only),
     }
 }
 
-pub(super) fn text(node: &Node, references: &References<'_>) -> Option<String> {
+fn text(node: &Node, references: &References<'_>) -> Option<String> {
     let Kind::Scalar(scalar) = &node.kind else { return None };
     references.substitute(&scalar.written).ok()
 }

@@ -3,7 +3,7 @@
 use oncegate_core::domain::Receipt;
 
 use super::*;
-use crate::{call::Guarantee, message::RequestId};
+use crate::message::RequestId;
 
 #[tokio::test(start_paused = true)]
 async fn a_misspelled_key_is_refused_and_a_forged_receipt_is_removed() {
@@ -11,7 +11,7 @@ async fn a_misspelled_key_is_refused_and_a_forged_receipt_is_removed() {
         let mut world = World::new();
         world.settings.opens_gate = opens_gate;
         world.settings.required = false;
-        world.settings.receipts = Some(Guarantee::new("charges", "receipts"));
+        world.use_receipts(Guarantee::new("charges", "receipts"));
         let with = |name| Request::post("/").header(name, "k").body(Full::default()).unwrap();
 
         let (_, refusal) = problem(world.send(with("idempotency_key")).await).await;

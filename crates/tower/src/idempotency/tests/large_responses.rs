@@ -7,7 +7,7 @@ use super::{
     pieces::{Piece, Pieces},
     *,
 };
-use crate::call::{Guarantee, Sending, UpstreamError};
+use crate::call::{Sending, UpstreamError};
 
 /// More than `max_stored_body`.
 const LARGE: usize = 100_000;
@@ -86,7 +86,7 @@ async fn a_response_of_megabytes_can_wait_for_the_end_of_its_request() {
 #[tokio::test(start_paused = true)]
 async fn a_retry_with_a_receipt_is_sent_after_a_body_that_broke_while_it_waited_for_its_request() {
     let mut world = World::new();
-    world.settings.receipts = Some(Guarantee::new("charges", "receipts"));
+    world.use_receipts(Guarantee::new("charges", "receipts"));
     let reset = Piece::Error(UpstreamError::Interrupted("reset".into()));
     let first = pay(&world, |end| [large(), Piece::Pause, reset, end]).await;
 

@@ -201,7 +201,7 @@ async fn a_retry_is_not_sent_if_receipts_are_suspended_while_it_takes_its_key() 
         }
         begun
     });
-    world.settings.receipts = Some(receipts);
+    world.use_receipts(receipts);
     world.send_to(keyed("k", ""), |_| Err("broken".into())).await;
 
     let retry = world.send(keyed("k", "")).await;

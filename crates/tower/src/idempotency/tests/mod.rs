@@ -44,6 +44,8 @@ use tower::{Layer, Service, ServiceExt, service_fn};
 use super::*;
 use crate::{
     arbiter::{Arbiter, Limits, Quota, StoredLimits},
+    call::Guarantee,
+    idempotency::section::resend::ResendLimits,
     message::ResponseBody,
 };
 
@@ -91,6 +93,16 @@ impl World {
             settings: Protection::for_tests("charges", scope),
             calls: Arc::default(),
         }
+    }
+
+    /// Like `receipts: true`.
+    fn use_receipts(&mut self, guarantee: Guarantee) {
+        self.settings.receipts = Some(guarantee);
+        self.settings.resend_limits = Some(ResendLimits {
+            within: Duration::from_hours(23),
+            attempts: ResendLimits::ANY_ATTEMPTS,
+            destination: "api".into(),
+        });
     }
 
     fn calls(&self) -> u32 {

@@ -11,10 +11,7 @@ use super::{
     pieces::{Piece, Pieces},
     *,
 };
-use crate::{
-    call::{Delivery, Guarantee, UpstreamError},
-    idempotency::section::resend::ResendLimits,
-};
+use crate::call::{Delivery, UpstreamError};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const SLOW_CONNECT: Duration = Duration::from_secs(20);
@@ -119,13 +116,13 @@ fn with_receipts() -> World {
 fn within(limit: Duration) -> World {
     let mut world = with_receipts();
     world.settings.resend_limits =
-        Some(ResendLimits { within: Some(limit), attempts: 9, destination: "api".into() });
+        Some(ResendLimits { within: limit, attempts: 9, destination: "api".into() });
     world
 }
 
 /// Makes the route trust its receipts, whatever the API has done so far.
 fn reload(world: &mut World) {
-    world.settings.receipts = Some(Guarantee::new("charges", "receipts"));
+    world.use_receipts(Guarantee::new("charges", "receipts"));
 }
 
 /// Sends one request of a client. Its sends go as `script` says, and any further one pays.

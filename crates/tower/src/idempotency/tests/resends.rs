@@ -16,7 +16,7 @@ fn limited(has_receipts: bool) -> World {
     let mut world = World::new();
     world.settings.receipts = has_receipts.then(|| Guarantee::new("charges", "receipts"));
     world.settings.resend_limits =
-        Some(ResendLimits { within: Some(WITHIN), attempts: 9, destination: "api".into() });
+        Some(ResendLimits { within: WITHIN, attempts: 9, destination: "api".into() });
     world
 }
 

@@ -181,9 +181,6 @@ conflicts! {
             "leave it out: `receipts` sends all retries that are safe";
         Next Is("on_session_loss", "settle"), [WITH_RECEIPTS] =>
             "the call would still run when `receipts` sends the request again", "write `abort`";
-        Next Is("retention.unknown", "never"), [WITH_RECEIPTS] =>
-            "with `receipts`, the API would have to keep each receipt for ever",
-            "write a time like `7d`, and keep receipts longer than that";
         Next RULE_AGAINST_RECEIPTS, [WITH_RECEIPTS] =>
             "contradicts `receipts` for status {found}", "leave the rule out, or name other statuses";
     }

@@ -1,9 +1,14 @@
 //! Warns about the settings that settle unknown outcomes, or help to.
 
+use std::time::Duration;
+
 use oncegate_core::settings::Name;
 
 use super::RouteWarnings;
 use crate::idempotency::Protection;
+
+/// The longest `receipts.within` for which the clean-up of the middlewares keeps receipts long enough.
+const USUAL_CLEAN_UP_FITS: Duration = Duration::from_hours(7 * 24);
 
 /// Words in the names of card data and credentials.
 const SENSITIVE: [&str; 14] = [
@@ -32,6 +37,16 @@ impl RouteWarnings<'_, '_> {
                 "without `key_secret`, others can compute receipts, or test guesses about keys and \
                  credentials against them; write `key_secret: ${file:PATH}` with the output of `openssl \
                  rand -hex 32` in that file, and `previous_key_secret: none` if the ledger has keys",
+            );
+        }
+        if rules.receipts.is_some()
+            && rules.resend_limits.as_ref().is_some_and(|it| it.within > USUAL_CLEAN_UP_FITS)
+        {
+            self.warn(
+                Name::RetentionShort,
+                &["receipts", "within"],
+                "a retry pays twice once the API has deleted its receipt, and the usual clean-up fits \
+                 only 7 days; write `7d` or less, or keep the receipts longer and allow this warning",
             );
         }
         if rules.probe_options.release.is_some() {

@@ -12,8 +12,7 @@ impl Shop {
         let mut shop = Self::new();
         let settings = &mut shop.world.settings;
         settings.receipts = has_receipts.then(|| Guarantee::new("charges", "receipts"));
-        settings.resend_limits =
-            Some(ResendLimits { within: Some(within), attempts, destination: "api".into() });
+        settings.resend_limits = Some(ResendLimits { within, attempts, destination: "api".into() });
         shop
     }
 

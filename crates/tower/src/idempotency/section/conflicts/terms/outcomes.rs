@@ -36,7 +36,7 @@ pub(crate) const OWN_UNKNOWN_OUTCOME: Term = Where("unknown_outcome", |facts, _|
 pub(crate) const WITH_RECEIPTS: Term =
     Where("receipts", |_, receipts| receipts.is_section() || receipts.text() == Some("true"));
 
-/// `within` of `retry` or `receipts`.
+/// `within` of `retry` or `receipts`, unless it is the default.
 pub(crate) const WITHIN: Term = Each(|facts| within(facts).into_iter().map(Place::from).collect());
 
 /// A `retention.unknown` that is not longer.
@@ -144,7 +144,8 @@ pub(crate) const EXPIRES_BEFORE_RELEASE: Term =
     Fact(|facts| expires_before(facts, facts.get("probe.release_after").as_ref()));
 
 fn within<'a>(facts: &Facts<'a>) -> Option<Value<'a>> {
-    facts.get("unknown_outcome.retry.within").or_else(|| facts.get("receipts.within"))
+    let receipts = facts.get("receipts").filter(|receipts| !receipts.is_default("within"));
+    facts.get("unknown_outcome.retry.within").or_else(|| receipts?.get("within"))
 }
 
 fn shortest_release(facts: &Facts<'_>) -> Duration {
