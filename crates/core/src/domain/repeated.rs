@@ -8,13 +8,19 @@ use http::{HeaderMap, HeaderName, HeaderValue, header::COOKIE};
 /// The shortest value that the header consists of, on several lines or joined. `None` unless it has that value
 /// at least twice.
 pub fn repeated_value(headers: &HeaderMap, name: &HeaderName) -> Option<HeaderValue> {
+    // Each request comes here, and comparing a few names is quicker than hashing one.
+    let (_, first) = headers.iter().find(|(own, _)| *own == name)?;
+    let may_repeat =
+        name == COOKIE || first.as_bytes().contains(&b',') || headers.len() > headers.keys_len();
+    if may_repeat { shortest_value(headers, name) } else { None }
+}
+
+#[cold]
+fn shortest_value(headers: &HeaderMap, name: &HeaderName) -> Option<HeaderValue> {
     let lines = headers.get_all(name);
     let mut rest = lines.iter();
     let (first, has_more_lines) = (rest.next()?.as_bytes(), rest.next().is_some());
     let separators: &[u8] = if name == COOKIE { b",;" } else { b"," };
-    if !has_more_lines && !separators.iter().any(|separator| first.contains(separator)) {
-        return None;
-    }
     // The value can have separators of its own, as a signature does. Only a divisor of the first line's number
     // of items can be the value's number, which also keeps a long list cheap.
     let gaps = first.iter().enumerate().filter(|(_, byte)| separators.contains(byte));
