@@ -25,6 +25,8 @@
 # CASE-before          any case of oncegate, with the program in BEFORE. Name it right after CASE,
 #                      and a second table compares their rounds in pairs.
 #
+# Like its peers, the gateway reuses its connections to the upstream and has no circuit breaker. Neither is the default.
+#
 # Each figure is the median of several rounds. A round measures every case once.
 #
 # ROUNDS=3 DURATION=5 CONNECTIONS=64 THREADS=2 KEYS=1024 TOKENS=20000

@@ -22,6 +22,9 @@
 # PGO. Compare only builds of one profile and compiler. It exits with 2 if it can't measure, and with 77 if the
 # budgets are for another compiler, or the machine lacks something.
 #
+# Except in `production`, the gateway has `keyed_connections: reuse`. Only that case and `breaker` have a circuit
+# breaker. The defaults are `fresh` and a breaker.
+#
 # The gateway runs under QEMU, so the machine needs no hardware counters. It has one processor, and gets one
 # request at a time.
 #

@@ -13,6 +13,7 @@ ledger: @LEDGER@
 upstreams:
   trivial:
     endpoints: ["http://127.0.0.1:@UPSTREAM@"]
+    keyed_connections: reuse # as nginx and haproxy do here; the default is `fresh`
 
 verifiers:
   shops:
@@ -28,6 +29,7 @@ routes:
       scope: ["claim:sub"]
       namespace: charges
       in_progress: { wait: 10s }
+      circuit_breaker: false # nginx and haproxy have none; the default is true
   - name: plain
     match: { path_prefix: / }
     upstream: trivial

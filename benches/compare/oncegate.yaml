@@ -14,6 +14,7 @@ ledger: @LEDGER@
 upstreams:
   trivial:
     endpoints: ["http://127.0.0.1:@UPSTREAM@"]
+    keyed_connections: reuse # as nginx and haproxy do here; the default is `fresh`
 
 routes:
   - name: keyed
@@ -23,6 +24,7 @@ routes:
       scope: [X-Api-Key]
       namespace: charges
       in_progress: { wait: 10s }
+      circuit_breaker: false # nginx and haproxy have none; the default is true
       # @RULES@
   - name: plain
     match: { path_prefix: / }

@@ -70,7 +70,8 @@ class Case:
     headers: str = ""  # more lines of the request
     body: bytes = BODY
     response_body: bytes = b'{"id":"ch_1"}\n'
-    settings: str = ""  # more of `idempotency`
+    settings: str = ""  # one more line of `idempotency`
+    has_breaker: bool = False
     is_from_init: bool = False  # has the file of `init --production`, and not oncegate.yaml
     is_retry: bool = False  # of a key that the gateway has stored, but no longer caches
 
@@ -98,7 +99,7 @@ CASES = (
     Case("replay", "memory", key="11111111-1111-4111-8111-111111111111"),
     Case("memory", "memory"),
     Case("token", "memory", headers=TOKEN),
-    Case("breaker", "memory", settings="circuit_breaker: true"),
+    Case("breaker", "memory", has_breaker=True),
     Case("bytes", "memory", body=CART),
     Case("json", "memory", body=CART, settings="fingerprint: { body: json }"),
     Case("file", "file"),
@@ -140,6 +141,7 @@ def write_own_file(config: Path, case: Case, listen: int, api: int, store: str) 
             LISTEN=listen,
             ADMIN=listen + 1,
             API=api,
+            BREAKER=str(case.has_breaker).lower(),
             SETTINGS=case.settings,
             CACHE="64KiB" if case.is_retry else "64MiB",
             LEDGER=ledger_section(case.ledger, store, config.parent),
