@@ -36,10 +36,6 @@ upstreams:
   api:
     endpoints: [http://127.0.0.1:9000]
     forwarded_headers: keep # the API gets these headers as the proxy sent them
-    keyed_connections: fresh # a server that stops leaves no key unknown whose payment it never got
-    request_timeout: 80s # a slower call leaves its key unknown
-
-drain_timeout: 90s # lets the slowest call finish; keep it 10s below the unit's TimeoutStopSec
 
 routes:
   # POST and PATCH requests to this path need an Idempotency-Key. Each key runs at most once.
@@ -50,8 +46,6 @@ routes:
       # The header that identifies the caller. Two callers can use the same key.
       scope: [X-Api-Key]
       namespace: payments
-      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
-      circuit_breaker: true
       fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       # responses: { "428": release } # lets the client repeat its key with the approval that the API asks for
       store_key: true # shows operators the key of a payment that needs a decision

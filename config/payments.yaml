@@ -66,9 +66,6 @@ upstreams:
     connect_timeout: 2s
     # Longer than the slowest card network needs. A key is locked for at most this time.
     request_timeout: 60s
-    # Must be shorter than the servers keep idle connections open. Otherwise a payment can be sent on
-    # a connection that the server is closing, and its outcome is unknown.
-    idle_timeout: 1s
   reports:
     endpoints: ["http://10.0.1.5:9100"]
     # A report may stream for hours. Only a pause of 5 minutes ends it.
@@ -129,8 +126,6 @@ routes:
 # After SIGTERM the gateway accepts requests for this long. The load balancer checks it every 5 s,
 # and must notice before the gateway refuses connections.
 drain_delay: 10s
-# Above every request_timeout, so that a restart interrupts no payment.
-drain_timeout: 70s
 
 # Many people can read these logs, and keys can contain order numbers.
 log: { format: json, level: info, keys: hashed }

@@ -90,5 +90,3 @@ routes:
 # After SIGTERM the gateway accepts requests for this long. The load balancer checks it every 5 s,
 # and must notice before the gateway refuses connections.
 drain_delay: 10s
-# Above every request_timeout, so that a restart interrupts no payment.
-drain_timeout: 70s

@@ -59,7 +59,6 @@ config:
     # Left out if no route names it.
     payments:
       endpoints: [http://payments]
-      request_timeout: 30s
   # Keeps a caller the same when its token changes, or checks webhooks: see README.md.
   # verifiers:
   #   shops:
@@ -86,8 +85,8 @@ config:
   # Don't use ${NAME} for these two, because the chart computes the pods' grace period from them.
   # A pod that stops accepts requests for this long, until Kubernetes sends them elsewhere.
   drain_delay: 5s
-  # Must be above every request_timeout.
-  drain_timeout: 40s
+  # Must be above every request_timeout, which is 80s by default.
+  drain_timeout: 90s
 
 # Lets each pod create a missing ledger when it starts (`serve --init`). A wiped store or a lost
 # volume looks like a new one, so set this only on the command line of the first install, and then

@@ -6,8 +6,6 @@ upstreams:
     endpoints: ["https://checkout-test.adyen.com"]
     host_header: endpoint
     forwarded_headers: false
-    request_timeout: 60s # as long as Adyen's SDK for Java waits
-drain_timeout: 70s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 routes:
   - name: adyen
     match:

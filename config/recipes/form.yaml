@@ -3,7 +3,7 @@ key_secret: ${KEY_SECRET}
 answer_secrets: ["${ANSWER_SECRET}"]
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Sends each loaded page once within the window. The CSRF token tells pages apart. If yours is

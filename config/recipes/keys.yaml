@@ -1,7 +1,6 @@
 # Calls to your API, from clients that repeat an Idempotency-Key in each retry.
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.
@@ -11,8 +10,6 @@ routes:
     idempotency:
       scope: [X-Api-Key] # each caller has keys of its own
       namespace: charges # stays the same if you rename the route
-      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
-      circuit_breaker: true
       fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       responses: { "428": release } # the client may repeat its key with the approval that the API asks for
       references: { order: /order_id, amount: /amount, caller: scope } # shows operators which payment a key is

@@ -1,8 +1,7 @@
 # Requests that name an order: each order is paid once, with any key or none.
 # Never release a response that can follow a timeout, or a payment that the buyer can still finish (3-D Secure).
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Pays each order once for each caller, so the scope must never change. See docs/use-cases/pay-each-order-once.md.
@@ -12,8 +11,6 @@ routes:
     idempotency:
       scope: [X-Api-Key] # each caller has keys of its own
       namespace: complete # stays the same if you rename the route
-      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
-      circuit_breaker: true
       key: { from: "path:cart", client_key: ignore }
       # A decline frees the order, and so does a refusal that comes before your handler runs.
       responses: { "402": release, "405": release, "413": release, "415": release, "419": release, "428": release, "431": release, "503": unknown }

@@ -5,8 +5,6 @@ upstreams:
     endpoints: ["https://partner.example/api/v3"]
     host_header: endpoint
     forwarded_headers: false
-    # A partner that closes an idle connection could otherwise leave a key unknown.
-    keyed_connections: fresh
 routes:
   - name: partner
     match: { path_prefix: / }

@@ -5,8 +5,6 @@ upstreams:
     endpoints: ["https://api-m.paypal.com"]
     host_header: endpoint
     forwarded_headers: false
-    request_timeout: 60s # as long as PayPal's SDK for Python waits
-drain_timeout: 70s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 routes:
   - name: paypal
     match:

@@ -6,8 +6,6 @@ upstreams:
     endpoints: ["https://connect.squareup.com"]
     host_header: endpoint
     forwarded_headers: false
-    request_timeout: 60s # as long as Square's SDK waits
-drain_timeout: 70s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 routes:
   # Here `idempotency_key` names the payment to cancel, so it is not this request's key.
   - { name: cancel-by-key, match: { path: /v2/payments/cancel }, upstream: square }

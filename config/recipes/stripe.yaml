@@ -6,8 +6,6 @@ upstreams:
     endpoints: ["https://api.stripe.com"]
     host_header: endpoint
     forwarded_headers: false
-    request_timeout: 80s # as long as Stripe's SDKs wait
-drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
 routes:
   - name: stripe-v2
     match: { path_prefix: /v2 }

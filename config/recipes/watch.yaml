@@ -1,6 +1,6 @@
 # Shadow mode: protects nothing, and counts duplicates for `oncegate report`.
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Each request is forwarded, even a duplicate. See docs/operations/shadow-mode.md.

@@ -1,6 +1,6 @@
 # A provider's events, here Stripe's: each reaches your handler until it succeeds.
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Each POST and PATCH needs a signature. After a 2xx, the event no longer reaches the handler.

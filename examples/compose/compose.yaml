@@ -35,7 +35,7 @@ x-gateway: &gateway
     ZK_AUTH: ${ZK_AUTH:?set it to USER:PASSWORD, as README.md shows}
   # The folder, because a mount of the file alone keeps the old one after an editor replaces it.
   volumes: ["./config:/etc/oncegate:ro"]
-  # Long enough to finish the payments in flight, also with a provider's recipe.
+  # Long enough to finish the payments in flight. The default timeouts need 100 seconds.
   stop_grace_period: 120s
 
 services:

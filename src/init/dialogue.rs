@@ -35,7 +35,6 @@ const WATCHED: Question<'_> = Question {
 };
 
 const BEFORE_PROTECTION: &str = "before `mode: protect`, add what `--recipe keys` writes: \
-    `request_timeout: 80s` to the upstream, `drain_timeout: 90s` to the file, and `circuit_breaker: true`, \
     `fingerprint: { body: json }` and `responses: { \"428\": release }` to each `idempotency` \
     (docs/operations/shadow-mode.md)";
 

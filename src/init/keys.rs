@@ -6,11 +6,13 @@ use super::{
     caller,
     draft::Draft,
     error::InitError,
-    grammar, login,
+    grammar,
+    kind::Kind,
+    login,
     outcome::Outcome,
     path, platform,
     question::{Ask, NONE, Question},
-    recipe::{FirstConfig, FirstSite, FirstVerifier, literal, outage},
+    recipe::{FirstConfig, FirstSite, FirstVerifier, literal},
     typed,
 };
 use crate::{
@@ -210,10 +212,13 @@ fn health_mistake(draft: &Draft<'_>, url: &str, site: FirstSite<'_>) -> Option<S
 }
 
 /// Asks for the path of a new file's health check, if there is a dialogue.
-pub(super) fn offer_health(draft: &Draft<'_>) -> Result<Option<String>, InitError> {
+pub(super) fn offer_health(
+    draft: &Draft<'_>,
+    kind: Option<Kind>,
+) -> Result<Option<String>, InitError> {
     let site = FirstSite { more_upstreams: &[], ..draft.arguments.site() };
     if site.health.is_some()
-        || !outage::has_timeouts(draft.recipe.finished()?)
+        || !matches!(kind, None | Some(Kind::Keys | Kind::Order))
         || !draft.ask.has_asked()
     {
         return Ok(None);

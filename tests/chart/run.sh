@@ -375,14 +375,17 @@ grace() {
   ok "a grace period of $1 s with ${*:2}"
 }
 
-grace 55 --set replicas=2
-grace 50 --set config.drain_delay=null
-grace 55 --set config.drain_timeout=null
+grace 105 --set replicas=2
+grace 100 --set config.drain_delay=null
+grace 105 --set config.drain_timeout=null
 grace 17 --set config.drain_delay=1ms,config.drain_timeout=1001ms,config.ledger.timeout=9s
 grace 102 --set config.drain_delay=1.5s,config.drain_timeout=1m30s
 grace 75 --set 'config.drain_timeout=60 s'
 grace 1998 --set config.drain_delay=08s,config.drain_timeout=0.55h
 grace 7330 --set config.drain_delay=2m,config.drain_timeout=2h
+render --set config.drain_timeout=null,config.upstreams.payments.request_timeout=5m >"$work/drain.yaml"
+grep -q '^ *drain_timeout: 90s$' "$work/drain.yaml" || fail "a gateway can drain for longer than its grace period"
+ok "the file always has the drain_timeout of the grace period"
 
 render --set-json 'podSecurityContext={"runAsUser":null,"runAsGroup":null,"fsGroup":null}' >"$work/ids.yaml"
 grep -E '(runAsUser|runAsGroup|fsGroup):' "$work/ids.yaml" && fail "the pod keeps an id that was removed"

@@ -16,7 +16,7 @@ config:
       servers: zk-0.zk-hs:2181,zk-1.zk-hs:2181,zk-2.zk-hs:2181/
       auth: { scheme: digest, credentials: "${ZK_AUTH}" }
   upstreams:
-    payments: { endpoints: http://payments, request_timeout: 0.5m }
+    payments: { endpoints: http://payments }
   routes:
     - <<: *route
       name: charges
@@ -26,4 +26,4 @@ config:
       name: everything-else
       match: { path_prefix: / }
   drain_delay: 4s1000ms
-  drain_timeout: 0.5m10s
+  drain_timeout: 0.5m60s

@@ -14,6 +14,7 @@ upstreams:
     endpoints: [http://127.0.0.1:9000]
     request_timeout: 11m
     idle_timeout: 5s
+    keyed_connections: reuse
   spare:
     endpoints: [http://127.0.0.1:9001]
 routes:

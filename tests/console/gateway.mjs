@@ -90,13 +90,14 @@ routes:${routes ?? this.#routes()}
 `;
   }
 
+  /** The route has no circuit breaker, because tests make many unknown keys in a row. */
   #routes() {
     const { probe } = this.#settings;
     return `
   - name: charges
     match: { path_prefix: / }
     upstream: payments
-    idempotency: { scope: [X-Api-Key], namespace: charges, ${probe ? `probe: ${probe}` : "store_key: true"} }
+    idempotency: { scope: [X-Api-Key], namespace: charges, circuit_breaker: false, ${probe ? `probe: ${probe}` : "store_key: true"} }
 `;
   }
 

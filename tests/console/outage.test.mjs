@@ -106,7 +106,7 @@ test("a 5xx stays in the headline after midnight", async () => {
 });
 
 test("many unknown keys are five rows and a command, and the oldest sets the deadline", async () => {
-  const { gateway, pay } = await start();
+  const { gateway, pay } = await start(`${ROUTES}\n      circuit_breaker: false`);
   for (let number = 1; number <= 120; number += 1) await pay(`A-${number}`, "502");
   const json = await gateway.ask("keys?state=unknown&order=oldest");
   json.keys[0].expires_at = "2020-03-04T05:06:00.000Z";
@@ -124,7 +124,7 @@ test("many unknown keys are five rows and a command, and the oldest sets the dea
 });
 
 test("the banner shows an open circuit breaker until a payment succeeds", async () => {
-  const { gateway, pay } = await start(`${ROUTES}\n      circuit_breaker: true`);
+  const { gateway, pay } = await start();
   let number = 0;
   const next = (/** @type {string} */ fault) => pay(`A-${(number += 1)}`, fault, `shop-${number}`);
   let status = 500;

@@ -31,7 +31,7 @@ async function start(rules = REFERENCES, settings = {}) {
   - name: transfers
     match: { path_prefix: /v1/transfers }
     upstream: payments
-    idempotency: { scope: [X-Api-Key], namespace: transfers, receipts: true, ${REFERENCES} }`;
+    idempotency: { scope: [X-Api-Key], namespace: transfers, receipts: true, circuit_breaker: false, ${REFERENCES} }`;
   const gateway = await Gateway.start({ upstream: upstream.address, routes, ...settings });
   /** @type {(key: string, headers?: Record<string, string>) => Promise<{ status: number }>} */
   const transfer = (key, headers) => gateway.pay(key, headers, "/v1/transfers");

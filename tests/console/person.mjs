@@ -23,7 +23,7 @@ const ROUTES = `
   - name: charges
     match: { path_prefix: / }
     upstream: payments
-    idempotency: { scope: [X-Api-Key], store_key: always, references: { order: "header:X-Order" } }`;
+    idempotency: { scope: [X-Api-Key], circuit_breaker: false, store_key: always, references: { order: "header:X-Order" } }`;
 
 /**
  * Starts a gateway at which the outcome of each of these keys is unknown. A key is also its order.

@@ -109,7 +109,8 @@ async fn share(address: SocketAddr, mut dice: Dice) -> Vec<(Order, Answer)> {
 async fn callers_that_share_breaking_connections_get_their_own_answers() {
     let mut dice = Dice::new();
     let upstream = upstream(dice.split());
-    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    let config = Config::to(upstream.address).upstream("keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config.rules("circuit_breaker: false")).await;
     let connections: JoinSet<_> =
         (0..CONNECTIONS).map(|_| share(gateway.address, dice.split())).collect();
     let mut heard = soon("all answers", connections.join_all()).await.concat();

@@ -153,7 +153,8 @@ async fn an_answer_that_is_cut_after_any_of_its_bytes_runs_once() {
     let whole = answer("201 Created", "Location: /v1/charges/1\r\n", "body").remove(0);
     let Step::Write(whole) = whole else { panic!("an answer is written") };
     let upstream = Upstream::start();
-    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    let config = Config::to(upstream.address).upstream("keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config.rules("circuit_breaker: false")).await;
     let ends = |at| [(at, Step::CloseAndReport), (at, Step::Reset)];
     for (length, end) in (0..=whole.len()).flat_map(ends) {
         let script = vec![Step::Write(whole[..length].to_vec()), end.clone()];

@@ -17,7 +17,8 @@ async fn a_request_that_is_reset_before_its_body_runs_once_at_another_server() {
     for end in [Step::Reset, Step::Close] {
         let (restarting, other) = (Upstream::start(), Upstream::start());
         restarting.before_body(vec![end]);
-        let (gateway, _home) = Gateway::start(&config(&[&restarting, &other])).await;
+        let config = config(&[&restarting, &other]).upstream("keyed_connections: reuse");
+        let (gateway, _home) = Gateway::start(&config).await;
 
         for key in ["a", "b", "c"] {
             assert_eq!(gateway.ask(&post(key)).await.status, 201);

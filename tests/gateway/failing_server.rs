@@ -86,7 +86,8 @@ async fn no_request_uses_a_connection_that_has_carried_a_5xx() {
         let status = received.target.rsplit('/').next().unwrap();
         answer(&format!("{status} Status"), "", "body")
     });
-    let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
+    let config = Config::to(upstream.address).upstream("keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config).await;
     for is_protected in [true, false] {
         let before = upstream.connections();
         for (number, status) in [201, 402, 500, 201, 501, 201].into_iter().enumerate() {

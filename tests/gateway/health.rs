@@ -80,7 +80,8 @@ async fn the_doctor_does_not_warn_of_a_server_that_announces_the_end_of_each_con
         script
     });
     let home = Home::new();
-    home.write(&Config::to(upstream.address).upstream(CHECKS));
+    let settings = format!("{CHECKS}, keyed_connections: reuse");
+    home.write(&Config::to(upstream.address).upstream(&settings));
     let doctor = run(&["doctor", "--config", home.file().to_str().unwrap()]).await;
     let report = String::from_utf8(doctor.stdout).unwrap();
     assert!(report.contains("passes the health check"), "{report}");
@@ -96,7 +97,7 @@ async fn neither_some_failed_checks_nor_a_hundred_errors_take_a_server_out() {
         0 => vec![Step::Close],
         _ => answer("204 No Content", "", ""),
     });
-    let config = Config::to(upstream.address).upstream(CHECKS);
+    let config = Config::to(upstream.address).upstream(CHECKS).rules("circuit_breaker: false");
     let (gateway, _home) = Gateway::start(&config).await;
     for number in 0..100 {
         assert_eq!(gateway.ask(&post(&format!("k-{number}"))).await.status, 500);
@@ -145,7 +146,7 @@ async fn a_payment_in_flight_is_stored_although_its_server_is_taken_out() {
 #[ignore = "is slow: run tests/run.sh"]
 async fn a_server_that_refuses_connections_is_taken_out_but_never_both() {
     let (one, two) = (Refusing::new(), Upstream::start());
-    let config = Config::to_all([one.address, two.address]).upstream("keyed_connections: fresh");
+    let config = Config::to_all([one.address, two.address]);
     let (gateway, _home) = Gateway::start(&config).await;
     let endpoint = one.address.to_string();
     // It is tried once per second, because it comes last after each refusal.
@@ -195,7 +196,7 @@ async fn a_server_that_fails_payments_is_taken_out_although_it_answers_other_req
         });
         let working = Upstream::start();
         let servers = Config::to_all([failing.address, working.address]);
-        let (gateway, _home) = Gateway::start(&servers.rules("circuit_breaker: true")).await;
+        let (gateway, _home) = Gateway::start(&servers).await;
         let endpoint = failing.address.to_string();
         let mut spoiled = 0;
         for number in 0..100 {
@@ -228,7 +229,7 @@ async fn a_second_step_that_fails_at_each_server_takes_none_out() {
         })
     });
     let config = Config::to_all(servers.iter().map(|server| server.address));
-    let (gateway, _home) = Gateway::start(&config.rules("circuit_breaker: true")).await;
+    let (gateway, _home) = Gateway::start(&config).await;
     // The servers take turns, so one gets each first step, and the other each second.
     for number in 0..9 {
         let step = |name: &str| post(&format!("{name}-{number}")).caller(&format!("c-{number}"));

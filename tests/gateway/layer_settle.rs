@@ -87,7 +87,8 @@ async fn a_decision_with_bad_arguments_or_about_another_attempt_changes_nothing(
 
 #[tokio::test]
 async fn each_unknown_key_is_on_one_page() {
-    let (layer, service) = (payments().memory().build().await.unwrap(), Service::default());
+    let builder = payments().memory().set("idempotency.circuit_breaker", false);
+    let (layer, service) = (builder.build().await.unwrap(), Service::default());
     let address = service.with_axum(&layer).await;
     let mut sent: Vec<_> = (0..130).map(|number| format!("k{number:03}")).collect();
     for key in &sent {

@@ -20,6 +20,7 @@ mod console;
 mod cors;
 mod crash;
 mod dangers;
+mod defaults;
 mod deployment;
 mod double_charges;
 mod drain;

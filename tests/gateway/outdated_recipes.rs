@@ -62,20 +62,14 @@ async fn check_names_each_mistake_once_and_leaves_a_choice_alone() {
 #[tokio::test]
 #[ignore = "is slow: run tests/run.sh"]
 async fn check_names_each_mistake_of_a_later_recipe_once_and_adds_no_warning() {
-    const MINUTE: &str = "`request_timeout: 60s`";
-    const STRIPE: &str = "`request_timeout: 80s`";
     let last = |name| read(LAST, name);
-    let live = last("adyen").replace("checkout-test.adyen", "a1-checkout-live.adyenpayments");
-    let chosen = last("square").replace("host_header", "request_timeout: 30s\n    host_header");
     let mut cases: Vec<(String, &[&str])> = vec![
-        (last("stripe"), &[STRIPE, "`idempotency_error`"]),
-        (last("stripe-order"), &[STRIPE]),
-        (last("stripe-refund"), &[STRIPE]),
-        (last("square"), &[MINUTE]),
-        (last("paypal"), &[MINUTE, "REDIRECT_PAYER_FOR_ALTERNATE_FUNDING"]),
-        (last("adyen"), &[MINUTE]),
-        (live, &[MINUTE]),
-        (chosen, &[]),
+        (last("stripe"), &["`idempotency_error`"]),
+        (last("stripe-order"), &[]),
+        (last("stripe-refund"), &[]),
+        (last("square"), &[]),
+        (last("paypal"), &["REDIRECT_PAYER_FOR_ALTERNATE_FUNDING"]),
+        (last("adyen"), &[]),
         (last("stripe").replace("api.stripe.com", "api.example"), &[]),
     ];
     for name in ["stripe", "stripe-order", "stripe-refund", "square", "paypal", "adyen"] {

@@ -244,7 +244,8 @@ async fn an_answer_about_an_earlier_attempt_decides_nothing() {
 async fn an_outage_with_1500_payments_settles_within_a_minute_and_floods_nobody() {
     const PAYMENTS: usize = 1500;
     let api = PaymentApi::start();
-    let config = api.config().limits("max_in_flight_per_scope: 5000");
+    let config =
+        api.config().limits("max_in_flight_per_scope: 5000").rules("circuit_breaker: false");
     let (gateway, _home) = Gateway::start(&config).await;
     let started = tokio::time::Instant::now();
     let mut losing = JoinSet::new();

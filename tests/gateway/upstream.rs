@@ -162,7 +162,8 @@ async fn an_upstream_that_closes_after_each_answer_makes_no_key_unknown() {
     let mut script = answer("201 Created", "", "done");
     script.push(Step::CloseAndReport);
     let upstream = Upstream::always(script);
-    let (gateway, _home) = start(&upstream).await;
+    let config = Config::to(upstream.address).upstream("keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config).await;
     let mut client = Client::connect(gateway.address).await;
     for number in 0..100 {
         client.send(&post(&format!("k-{number}"))).await;
@@ -174,9 +175,10 @@ async fn an_upstream_that_closes_after_each_answer_makes_no_key_unknown() {
 }
 
 #[tokio::test]
-async fn connections_are_used_again() {
+async fn connections_can_be_used_again() {
     let upstream = Upstream::start();
-    let (gateway, _home) = start(&upstream).await;
+    let config = Config::to(upstream.address).upstream("keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config).await;
     let mut client = Client::connect(gateway.address).await;
     for number in 0..20 {
         client.send(&post(&format!("k-{number}"))).await;

@@ -62,7 +62,9 @@ async fn a_hundred_payments_over_https_run_once_each_on_one_connection() {
     let ca = Authority::new();
     // The server sends two session tickets after the handshake, which are not an answer.
     let upstream = Upstream::start().secure(server(&ca.sign("api", HERE), None));
-    let (gateway, _home) = Gateway::start(&trusting(&upstream, &ca, "")).await;
+    let mut config = trusting(&upstream, &ca, "");
+    config.upstream.push_str(", keyed_connections: reuse");
+    let (gateway, _home) = Gateway::start(&config).await;
     let mut client = Client::connect(gateway.address).await;
     for number in 0..100 {
         client.send(&post(&format!("k-{number}"))).await;
@@ -200,7 +202,8 @@ async fn the_next_request_uses_a_renewed_certificate_and_no_call_is_cut() {
         fs::copy(&with.private_key, &used.private_key).unwrap();
     };
     replace(&old);
-    let config = trusting(&upstream, &ca, &identity(&used));
+    let mut config = trusting(&upstream, &ca, &identity(&used));
+    config.upstream.push_str(", keyed_connections: reuse");
     let (gateway, _home) = Gateway::start(&config).await;
     upstream.go();
     assert_eq!(gateway.ask(&post("before")).await.status, 201);

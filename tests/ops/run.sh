@@ -129,11 +129,6 @@ start() {
     match: { path: "/v1/orders/{order}/pay" }
     upstream: payments
     idempotency: { scope: [X-Api-Key], namespace: orders, key: { from: "path:order", client_key: ignore } }
-  # Only a route with a circuit breaker has its gauge.
-  - name: refunds
-    match: { path_prefix: /v1/refunds }
-    upstream: payments
-    idempotency: { scope: [X-Api-Key], namespace: refunds, circuit_breaker: true }
 ROUTE
   start_gateways
   export ONCEGATE_PG_DIR=$work/postgres ONCEGATE_PG_PORT=$((base + 60)) ONCEGATE_PG_SERVERS=1

@@ -77,7 +77,7 @@ class Merchants(WithGateway):
 
     def check(self, scope: str, credentials: Callable[[str], dict[str, str]]) -> None:
         self.api = self.enterContext(Api())
-        config = CONFIG.replace("scope: none", scope) + TOP
+        config = CONFIG.replace("scope: none", f"{scope}, circuit_breaker: false") + TOP
         config = config.replace("/order }", "/order, amount: /amount, caller: scope }")
         self.serve(self.api, config, 60)
         self.pay_all(credentials)

@@ -32,7 +32,7 @@ async fn has_refused(gateway: &Gateway) -> bool {
 #[tokio::test]
 async fn urllib3_waits_at_an_open_breaker_and_then_pays_once() {
     let upstream = Upstream::always(answer("500 Internal Server Error", "", ""));
-    let config = config(upstream.address).rules("circuit_breaker: true");
+    let config = config(upstream.address);
     let (gateway, _home) = Gateway::start(&config).await;
     let mut sdk = Sdk::start(Library::Urllib3);
     open_breaker(&gateway).await;

@@ -28,6 +28,7 @@ routes:
     upstream: api
     idempotency:
       scope: [X-Api-Key]
+      circuit_breaker: false
       store_key: true
       references: {{ amount: /amount, order: /order }}
 """

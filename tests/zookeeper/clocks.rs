@@ -123,7 +123,7 @@ async fn all_that_expired_is_swept_although_two_clocks_differ_by_an_hour() {
     });
     let deployment = Deployment::on(ensemble, upstream.address)
         .session_timeout("40s")
-        .rules("retention: { completed: 1h, unknown: 2h }");
+        .rules("retention: { completed: 1h, unknown: 2h }, circuit_breaker: false");
     let writing = deployment.plan().under(&clock).start().await;
     writing.ready().await;
     let (address, at_once) = (writing.address, Arc::new(Semaphore::new(32)));

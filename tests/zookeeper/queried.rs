@@ -124,9 +124,6 @@ async fn gateways_export_every_series_that_is_queried() {
     let verified = verified.top(VERIFIERS).gateway().await;
     assert_eq!(verified.ask(&post("k")).await.status, 401);
     told.extend(told_by(&verified).await.take("oncegate_verifications_total"));
-    let guarded = Config::to(upstream.address).rules("circuit_breaker: true");
-    let (guarded, _home) = Gateway::start(&guarded).await;
-    told.extend(told_by(&guarded).await.take("oncegate_circuit_open"));
     told.extend(told_on_postgres(&upstream).await);
     told.extend(told_with_outcomes(&upstream).await);
 

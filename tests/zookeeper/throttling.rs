@@ -14,6 +14,7 @@ const PAYMENTS: u8 = 100;
 async fn each_lost_response_is_listed_and_counted_although_the_server_throttles() {
     let upstream = Upstream::start();
     let deployment = Deployment::on(Ensemble::single(THROTTLING).await, upstream.address);
+    let deployment = deployment.rules("circuit_breaker: false");
     let gateway = deployment.gateway().await;
     // The first search and the first sweep would also find the keys. The next sweep is minutes away.
     eventually("a payment", async || gateway.ask(&post("paid")).await.status == 201).await;

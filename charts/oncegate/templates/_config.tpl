@@ -21,7 +21,7 @@ values.yaml, so this file repeats the samples.
   {{- $_ := unset $config.ledger "zookeeper" -}}
 {{- end -}}
 
-{{- $payments := dict "endpoints" (list "http://payments") "request_timeout" "30s" -}}
+{{- $payments := dict "endpoints" (list "http://payments") -}}
 {{- $used := false -}}
 {{- range kindIs "slice" $config.routes | ternary $config.routes (list $config.routes) -}}
   {{- /* A reference can stand for any name. */ -}}
@@ -30,7 +30,13 @@ values.yaml, so this file repeats the samples.
 {{- if and (not $used) (deepEqual $config.upstreams.payments $payments) -}}
   {{- $_ := unset $config.upstreams "payments" -}}
 {{- end -}}
+{{- $_ := set $config "drain_timeout" (include "oncegate.drainTimeout" .) -}}
 {{- toYaml $config -}}
+{{- end }}
+
+{{/* Always written, because the gateway's own default can outlast the pods' grace period. */}}
+{{- define "oncegate.drainTimeout" -}}
+{{- .Values.config.drain_timeout | default "90s" -}}
 {{- end }}
 
 {{/* The absolute path of the file that holds `admin.token`. Empty if it doesn't come from one. */}}
@@ -101,7 +107,7 @@ How long a pod may take to stop: it accepts requests for `drain_delay`, finishes
 */}}
 {{- define "oncegate.gracePeriod" -}}
 {{- $delay := .Values.config.drain_delay | default "0s" | include "oncegate.seconds" -}}
-{{- $finish := .Values.config.drain_timeout | default "40s" | include "oncegate.seconds" -}}
+{{- $finish := include "oncegate.drainTimeout" . | include "oncegate.seconds" -}}
 {{- $close := .Values.config.ledger.timeout | default "5s" | include "oncegate.seconds" -}}
 {{- add $delay $finish $close 5 -}}
 {{- end }}

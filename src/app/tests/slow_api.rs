@@ -89,15 +89,17 @@ async fn pay(timeouts: &str, mode: Option<&str>, pauses: [u64; 2]) -> (u16, u64)
 #[tokio::test]
 async fn only_protected_requests_are_cut_off_by_the_default_and_shadow_mode_counts_them() {
     for (timeouts, mode, pauses, expected) in [
-        ("", None, [35, 0], (200, 0)),
-        ("", None, [65, 0], (504, 0)),
+        ("", None, [75, 0], (200, 0)),
+        ("", None, [85, 0], (504, 0)),
         ("stream_timeout: 2m", None, [115, 0], (200, 0)),
-        ("stream_timeout: 5s", None, [25, 0], (200, 0)),
+        ("stream_timeout: 5s", None, [75, 0], (200, 0)),
         ("request_timeout: 30s", None, [35, 0], (504, 0)),
-        ("", Some("protect"), [35, 0], (504, 0)),
-        ("", Some("watch"), [25, 0], (200, 0)),
-        ("", Some("watch"), [35, 0], (200, 1)),
-        ("", Some("watch"), [20, 20], (200, 1)),
+        ("", Some("protect"), [33, 0], (200, 0)),
+        ("", Some("protect"), [75, 0], (200, 0)),
+        ("stream_timeout: 2m", Some("protect"), [85, 0], (504, 0)),
+        ("", Some("watch"), [75, 0], (200, 0)),
+        ("stream_timeout: 2m", Some("watch"), [85, 0], (200, 1)),
+        ("", Some("watch"), [45, 45], (200, 1)),
     ] {
         assert_eq!(pay(timeouts, mode, pauses).await, expected, "{timeouts} {mode:?} {pauses:?}");
     }

@@ -65,7 +65,12 @@ pub(super) const FILE: &[Field] = &[
         Shape::Number(Measure::Duration, 0..=HOUR),
         "After SIGTERM, the gateway accepts requests for this long, so that load balancers can notice.",
     ),
-    common::DRAIN_TIMEOUT,
+    Field::default(
+        "drain_timeout",
+        "90s",
+        Shape::Number(Measure::Duration, 1..=2 * HOUR),
+        "After that, running requests may take this long to finish. The default follows the longest `request_timeout`: it is ten seconds more, but at least 40s.",
+    ),
     Field::default("log", "{}", Shape::Section(Log::FIELDS), "The log, on standard error."),
     Field::optional(
         "tracing",

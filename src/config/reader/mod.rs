@@ -2,6 +2,7 @@
 
 mod bypass;
 mod cors;
+mod defaults;
 mod headers;
 mod issuers;
 mod operators;
@@ -44,15 +45,16 @@ pub(super) fn read(
     let gateway_id = file.get("gateway_id").and_then(|id| id.name());
     let ledger = Ledger::read(&file);
     let ledger_id = file.get("ledger").and_then(|section| Ledger::read_id(&section));
-    let upstreams = file.get("upstreams").map(|upstreams| upstreams::read(&upstreams));
+    let routes = file.get("routes");
+    let items = routes.as_ref().map_or_default(Value::items);
+    let upstreams = file.get("upstreams").and_then(|upstreams| upstreams::read(&upstreams, &items));
     let names = file.get("upstreams").map(|upstreams| upstreams.entries());
     let names: Option<Vec<&str>> =
         names.map(|entries| entries.into_iter().map(|(name, _)| name).collect());
     let verifiers = verifiers::read(&file);
     let operators = admin.as_ref().and_then(|admin| operators::read(admin, verifiers.as_deref()));
     let admin_tls = admin.and_then(|admin| admin.get("tls")).map(|it| tls::read_listen(&it, false));
-    let routes = file.get("routes");
-    let settings = upstreams.as_ref().and_then(Option::as_deref);
+    let settings = upstreams.as_deref();
     let routes = routes.and_then(|routes| {
         let lease = ledger.as_ref().map_or_default(Ledger::longest_lease);
         let verifiers: Option<Vec<_>> =
@@ -66,6 +68,7 @@ pub(super) fn read(
     let answer_secrets = read_answer_secrets(&file);
     let log = file.get("log").and_then(|log| Log::read(&log));
     let tracing = file.get("tracing").map(|section| tracing::read(&section));
+    let drain_timeout = defaults::read_drain_timeout(&file, settings.unwrap_or_default());
     let mut config = Config {
         listen: listeners.0?,
         admin: listeners.1?,
@@ -81,11 +84,11 @@ pub(super) fn read(
         lending,
         key_secret: file.secret("key_secret"),
         answer_secrets: answer_secrets?,
-        upstreams: upstreams??,
+        upstreams: upstreams?,
         verifiers: verifiers?,
         routes: routes?,
         drain_delay: file.duration("drain_delay")?,
-        drain_timeout: file.duration("drain_timeout")?,
+        drain_timeout: drain_timeout?,
         log: log?,
         tracing: match tracing {
             Some(tracing) => Some(tracing?),

@@ -9,7 +9,7 @@ use oncegate_core::{
     tls::{Contents, Side, Version, client_config},
 };
 
-use super::{headers::read_of_balancer, tls};
+use super::{defaults, headers::read_of_balancer, tls};
 use crate::{
     config::model::{Config, Upstream},
     gateway::proxy::{Checked, Endpoint, Forwarding, HealthCheck, Rewrite, Settings, Tls},
@@ -24,14 +24,14 @@ const MAX_BASE_PATH: usize = 1024;
 /// A server with its base path, which can be empty.
 type Url = (Scheme, Endpoint, Box<str>);
 
-pub(super) fn read(upstreams: &Value<'_>) -> Option<Vec<Upstream>> {
+pub(super) fn read(upstreams: &Value<'_>, routes: &[Value<'_>]) -> Option<Vec<Upstream>> {
     let read: Vec<_> = upstreams
         .entries()
         .into_iter()
         .map(|(name, upstream)| {
             let name = read_name(upstreams, name);
             // Also finds the errors of an upstream without a valid name.
-            read_upstream(name.unwrap_or_default(), &upstream).filter(|_| name.is_some())
+            read_upstream(name.unwrap_or_default(), &upstream, routes).filter(|_| name.is_some())
         })
         .collect();
     read.into_iter().collect()
@@ -68,7 +68,7 @@ pub(super) fn read_name<'a>(upstreams: &Value<'_>, name: &'a str) -> Option<&'a 
     None
 }
 
-fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<Upstream> {
+fn read_upstream(name: &str, upstream: &Value<'_>, routes: &[Value<'_>]) -> Option<Upstream> {
     let read = upstream.get("endpoints")?.each(|it| read_endpoint(it, FORM));
     let tls = read_tls(upstream, &upstream.get("endpoints")?, read.as_deref().unwrap_or_default());
     let health = upstream.optional("health", read_health);
@@ -80,13 +80,14 @@ fn read_upstream(name: &str, upstream: &Value<'_>) -> Option<Upstream> {
         not_sent_header: not_sent_header?,
         health: health?,
     };
-    let settings = Settings::read(upstream, name, checked)?;
+    let mut settings = Settings::read(upstream, name, checked)?;
     // The default is meant for payments. A report that the API serves today may take longer.
     let unprotected_timeout = if upstream.is_default("request_timeout") {
         settings.request_timeout.max(settings.stream_timeout)
     } else {
         settings.request_timeout
     };
+    defaults::fit_to_routes(&mut settings, upstream, routes);
     Some(Upstream { settings, rewrite: rewrite?, unprotected_timeout })
 }
 

@@ -107,7 +107,7 @@ fn each_field_has_a_description_and_defaults_are_those_of_the_reader() {
     let schema: Value = serde_json::from_str(&schema()).unwrap();
     let properties = &schema["properties"];
 
-    assert_eq!(properties["drain_timeout"]["default"], "40s");
+    assert_eq!(properties["drain_timeout"]["default"], "90s");
     let listen = &properties["listen"]["properties"];
     assert_eq!(listen["max_connections"]["default"], json!(10_000));
     let route = &properties["routes"]["items"]["properties"];

@@ -38,6 +38,7 @@ pub(super) fn write(config: &Config, file: &mut Value) {
     if config.drain_delay.is_zero() {
         file["drain_delay"] = json!("0s");
     }
+    file["drain_timeout"] = duration(config.drain_timeout);
     if let Some(endpoint) = config.tracing.as_ref().and_then(|it| it.endpoint.as_ref()) {
         file["tracing"]["otlp_endpoint"] = json!(endpoint.to_string());
     }
@@ -107,6 +108,8 @@ fn upstream(upstream: &Upstream, section: &mut Value) {
     let scheme = if upstream.tls.is_some() { "https" } else { "http" };
     section["endpoints"] =
         upstream.endpoints.iter().map(|it| format!("{scheme}://{it}{base}")).collect();
+    section["request_timeout"] = duration(upstream.request_timeout);
+    section["keyed_connections"] = json!(upstream.keyed_connections.word());
     section["not_sent_header"] = json!(upstream.not_sent_header.as_ref().map(HeaderName::as_str));
     if let Some(tls) = &upstream.tls {
         section["tls"]["server_name"] = json!(tls.server_name);
@@ -159,6 +162,7 @@ fn protection(rules: &Protection, section: &mut Value) {
     if section["responses"].is_null() {
         section["responses"] = json!({});
     }
+    section["circuit_breaker"] = json!(rules.circuit_breaker.is_some());
     if !rules.keeps_name {
         section["store_key"] = json!(rules.store_key);
     }

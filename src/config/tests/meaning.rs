@@ -46,7 +46,7 @@ fn settings_that_are_left_out_have_the_documented_defaults() {
     assert_eq!(config.limits.replay_cache, 64 << 20);
     assert_eq!(config.key_secret, None);
     assert_eq!(config.drain_delay, Duration::ZERO);
-    assert_eq!(config.drain_timeout, 40 * SECOND);
+    assert_eq!(config.drain_timeout, 90 * SECOND);
     assert_eq!(config.log.format, Format::Json);
     assert_eq!(config.log.level, tracing::Level::INFO);
     assert_eq!(config.log.keys, KeyNaming::Plain);
@@ -56,7 +56,7 @@ fn settings_that_are_left_out_have_the_documented_defaults() {
     assert_eq!(upstream.endpoints, [Endpoint { host: "127.0.0.1".to_owned(), port: 9000 }]);
     assert_eq!(upstream.balance, Balance::LeastRequests);
     assert_eq!(upstream.connect_timeout, 2 * SECOND);
-    assert_eq!(upstream.request_timeout, 30 * SECOND);
+    assert_eq!(upstream.request_timeout, 80 * SECOND);
     assert_eq!(upstream.idle_timeout, SECOND);
     assert_eq!(upstream.stream_timeout, 60 * SECOND);
 }

@@ -3,6 +3,7 @@
 mod agreement;
 mod bypass;
 mod comparison;
+mod defaults;
 mod every_setting;
 mod healing;
 mod keys;

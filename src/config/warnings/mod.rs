@@ -56,7 +56,7 @@ pub(super) fn of(
 pub(super) fn suggestions(config: &Config, tree: &Node, source: &Source) -> Vec<String> {
     let file = Warnings::new(tree, source);
     let mut all = forms::suggestions(config, &file);
-    all.extend(providers::suggestions(config, &file));
+    all.extend(providers::suggestions(config));
     all.extend(resends::suggestions(config));
     all.extend(keep::suggestion(config, tree, source));
     if matches!(&config.ledger.kind, LedgerKind::ZooKeeper(it) if it.heap.is_none()) {
@@ -138,7 +138,7 @@ fn upstreams(warnings: &mut Warnings<'_>, config: &Config) {
     if let Some(longest) = longest.filter(|it| config.drain_timeout <= it.request_timeout) {
         let text = format!(
             "a shutdown would abort requests that `upstreams.{}.request_timeout` still allows; \
-                 write a longer time",
+                 write a longer time, or leave it out",
             longest.name
         );
         warnings.warn(Name::DrainTimeout, &["drain_timeout"], &text);

@@ -90,7 +90,7 @@ pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Config) {
 
 /// Names where a route lacks a setting of its provider's recipe. These are only suggestions, so `allow`
 /// needs no entry for them.
-pub(super) fn suggestions(config: &Config, file: &Warnings<'_>) -> Vec<String> {
+pub(super) fn suggestions(config: &Config) -> Vec<String> {
     const REUSED: &[u8] = br#"{"error":{"type":"idempotency_error"}}"#;
     const REDIRECT: &[u8] = br#"{"details":[{"issue":"REDIRECT_PAYER_FOR_ALTERNATE_FUNDING"}]}"#;
     let (headers, mut found) = (HeaderMap::new(), Vec::new());
@@ -107,14 +107,6 @@ pub(super) fn suggestions(config: &Config, file: &Warnings<'_>) -> Vec<String> {
                 found.push(text);
             }
         };
-        if file.is_default(&["upstreams", upstream, "request_timeout"]) {
-            let seconds = if provider == Provider::Stripe { 80 } else { 60 };
-            suggest(&format!(
-                "the gateway gives up before the provider's SDK, so a slow call pays but gets an \
-                 error; write `request_timeout: {seconds}s`, and raise `drain_timeout` and the stop \
-                 timeout"
-            ));
-        }
         let head = |status| rules.response_head(status, &headers, 1, true);
         if provider == Provider::Stripe
             && !rules.has_order_keys()

@@ -16,7 +16,6 @@ use super::{
     edit::Edit,
     mode,
     names::{self, Reused, free},
-    outage,
     place::{ELSEWHERE, place_of},
     site::{self, FirstSite, FirstStore, KEEP},
     text::{Recipe, STAND_IN_SECRET, indented},
@@ -62,7 +61,7 @@ pub(crate) struct Addition {
 const UNUSUAL: &str = "the layout of the file is unusual, so there is no place to name; write the \
                        recipe into a new file with --config, and copy it from there";
 
-const LONGER_STOP: &str = "note: this provider needs a longer `drain_timeout`, so first raise the stop \
+const LONGER_STOP: &str = "note: the new upstream needs a longer `drain_timeout`, so first raise the stop \
                            timeout of systemd, Docker or Kubernetes (docs/operations/reloads-and-restarts.md)\n";
 
 // === impl Existing ===
@@ -139,8 +138,6 @@ impl<'a> Existing<'a> {
         let has_token = self.text.contains(&site::private(FirstStore::ADMIN_TOKEN));
         let mut addition = Addition { has_token, ..Addition::default() };
         recipe.remove_others();
-        // The load balancer and the stop timeout around the file were set for its own timeouts.
-        recipe.text = outage::without_timeouts(&recipe.text);
         // The new upstream can be the same API, which may count the gateway as a hop.
         let appends = |it: &Upstream| it.rewrite.forwarding == Forwarding::Append;
         if self.has_proxies() && self.setup.upstreams.iter().any(appends) {
@@ -175,16 +172,13 @@ impl<'a> Existing<'a> {
                 addition.variables.push((variable, free));
             }
         }
-        let (mut top, mut edits) = (self.secrets(site, &mut addition), Vec::new());
-        if let Some(drain) = recipe.get("drain_timeout")
-            && upstream.is_none()
-            && self.setup.drain_timeout <= new.upstreams[0].request_timeout
-        {
+        let (top, mut edits) = (self.secrets(site, &mut addition), Vec::new());
+        if upstream.is_none() && self.setup.drain_timeout < new.drain_timeout {
             addition.notes += LONGER_STOP;
-            match self.entry("drain_timeout") {
-                None => top.extend(["drain_timeout: ", drain, " # above every request_timeout\n"]),
-                // If the layout allows no such edit, the result gets a warning.
-                Some(entry) => edits.extend(Edit::replace(&self.text, &self.tree, entry, drain)),
+            // The default grows by itself. If the layout allows no such edit, the result gets a warning.
+            if let Some(entry) = self.entry("drain_timeout") {
+                let drain = format!("{}s", new.drain_timeout.as_secs());
+                edits.extend(Edit::replace(&self.text, &self.tree, entry, &drain));
             }
         }
         let edits_for = |recipe: &Recipe, allow: Option<&Merged>| -> Result<Vec<Edit>, String> {

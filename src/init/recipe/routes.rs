@@ -10,7 +10,7 @@ use oncegate_tower::routing::pattern::{PathPattern, PathTree};
 
 use super::{
     first::FirstConfig,
-    outage, retries,
+    retries,
     site::FirstSite,
     text::OTHERS,
     value::{literal, scope},
@@ -48,9 +48,6 @@ pub(crate) fn configuration(
 ) -> Result<String, OpenApiError> {
     let mut caller = Vec::from_iter(verifier.map(|_| FirstVerifier::USE.to_owned()));
     caller.push(format!("scope: {}", scope(&answers.caller)));
-    if answers.caller != "none" {
-        caller.extend(outage::BREAKER.lines().map(|line| line.trim_start().to_owned()));
-    }
     let url = answers.upstream.parse::<Uri>().unwrap_or_default();
     // The public server of an API doesn't answer to the gateway's name.
     let is_public = url.scheme_str() == Some("https")

@@ -6,7 +6,6 @@ use oncegate_core::settings::is_local;
 
 use super::{
     allow::ACCEPTS,
-    outage,
     value::{literal, quoted},
 };
 
@@ -50,10 +49,6 @@ pub(super) const TITLE: &str = "# Runs each Idempotency-Key at most once. After 
 /// The setting of each upstream that is the user's own API.
 pub(super) const KEEP: &str = ", forwarded_headers: keep";
 
-/// On a reused connection, a server that stops can leave a key unknown, although it never got the
-/// payment. With HTTPS, a handshake for each payment costs too much to be the default.
-const FRESH: &str = ", keyed_connections: fresh";
-
 // === impl FirstSite ===
 
 impl<'a> FirstSite<'a> {
@@ -85,14 +80,19 @@ impl<'a> FirstSite<'a> {
         self.store.is_some() || self.has_cookies
     }
 
+    /// Adds the health check to the upstream of a new file.
     pub(crate) fn with_health_in(&self, text: &str) -> String {
-        outage::with_health(text, self.health())
+        let upstream = text.lines().find(|line| line.starts_with("  api: { endpoints: "));
+        match (upstream.and_then(|line| line.strip_suffix(" }")), self.health()) {
+            (Some(start), Some(health)) => text.replacen(start, &format!("{start}, {health}"), 1),
+            _ => text.to_owned(),
+        }
     }
 
     /// The file up to its routes, with more `settings` for the upstream.
     pub(super) fn head(&self, upstream: &str, settings: &str) -> String {
-        let upstream = outage::with_timeouts(&self.upstream(upstream, settings));
-        format!("{}upstreams:\n  api: {upstream}\nroutes:\n", self.top(TITLE, &[], &upstream))
+        let upstream = self.upstream(upstream, settings);
+        format!("{}upstreams:\n  api: {upstream}\n\nroutes:\n", self.top(TITLE, &[], &upstream))
     }
 
     /// The file before its `upstreams`. The routes need the `allowed` warnings.
@@ -181,8 +181,7 @@ listen:
     pub(super) fn upstream(&self, url: &str, settings: &str) -> String {
         let health = self.health().map_or_default(|it| format!(", {it}"));
         let keep = if self.keeps_forwarded { KEEP } else { "" };
-        let fresh = if url.to_ascii_lowercase().starts_with("http://") { FRESH } else { "" };
-        format!("{{ endpoints: {}{settings}{keep}{fresh}{health} }}", self.endpoints(url))
+        format!("{{ endpoints: {}{settings}{keep}{health} }}", self.endpoints(url))
     }
 
     pub(super) fn endpoints(&self, first: &str) -> String {

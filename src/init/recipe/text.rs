@@ -10,7 +10,6 @@ use oncegate_tower::routing::pattern::PathPattern;
 
 use super::{
     comments::comment_start,
-    outage,
     site::FirstSite,
     value::{literal, quoted},
     verifier::FirstVerifier,
@@ -189,10 +188,6 @@ impl Recipe {
     }
 
     pub(crate) fn set_upstream(&mut self, url: &str, site: FirstSite<'_>) {
-        if outage::has_timeouts(&self.text) {
-            self.text = outage::without_timeouts(&self.text);
-            return self.set("api", outage::with_timeouts(&site.upstream(url, "")).trim_end());
-        }
         if self.get("endpoints").is_none() {
             return self.set("api", &site.upstream(url, ""));
         }
@@ -244,9 +239,6 @@ impl Recipe {
 
     pub(crate) fn set_caller(&mut self, scope: &str, verifier: Option<&FirstVerifier>) {
         self.set("scope", scope);
-        if scope == "none" {
-            self.text = outage::without_breaker(&self.text);
-        }
         if let Some(verifier) = verifier {
             self.add_after("idempotency", &format!("  {}", FirstVerifier::USE));
             self.text += &verifier.text();

@@ -125,12 +125,31 @@ fn a_file_can_grow_from_watching_to_keys_to_a_provider_and_its_webhook() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn a_provider_raises_a_drain_that_is_too_short_and_shortens_none() {
-    for (old, seconds) in [("", 90), ("drain_timeout: 80s\n", 90), ("drain_timeout: 5m\n", 300)] {
+    for (old, timeout, is_raised, seconds) in [
+        ("", "80s", false, 90),
+        ("", "20s", true, 90),
+        (
+            "drain_timeout: 80s
+",
+            "20s",
+            true,
+            90,
+        ),
+        (
+            "drain_timeout: 5m
+",
+            "80s",
+            false,
+            300,
+        ),
+    ] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
-        fs::write(&file, CROWDED.replace("upstreams:", &format!("{old}upstreams:"))).unwrap();
+        let text = CROWDED.replace("upstreams:", &format!("{old}upstreams:"));
+        let text = text.replace("endpoints:", &format!("request_timeout: {timeout}, endpoints:"));
+        fs::write(&file, text).unwrap();
         let printed = talk(&file, "--recipe stripe", &[]).1.unwrap();
-        assert_eq!(printed.contains("raise the stop timeout"), seconds == 90, "{printed}");
+        assert_eq!(printed.contains("raise the stop timeout"), is_raised, "{printed}");
         follow(&file, &printed);
         let after = load(&file);
         assert_eq!((after.drain_timeout.as_secs(), after.warnings.len()), (seconds, 0));

@@ -42,7 +42,7 @@ fn the_note_of_shadow_mode_names_each_setting_that_only_the_recipe_keys_has() {
     let settings = protecting.lines().flat_map(|line| line.split(" #").next().unwrap().split(", "));
     let names = settings.filter_map(|setting| Some(setting.trim().split_once(": ")?.0));
     let lacking: Vec<_> = names.filter(|name| !watching.contains(&format!("{name}:"))).collect();
-    assert!(lacking.len() >= 5, "{lacking:?}");
+    assert!(lacking.len() >= 2, "{lacking:?}");
     for name in lacking {
         assert!(printed.contains(&format!("`{name}: ")), "{name}: {printed}");
     }

@@ -5,7 +5,7 @@ use std::fs;
 use super::{
     answers::{ORDER, assert_has, typed},
     init, portable,
-    recipes::talk,
+    recipes::{load, talk},
 };
 
 const KEYS: &str = "--path /pay --caller X-Auth";
@@ -13,43 +13,24 @@ const BANK: &str = "--openapi tests/openapi/bank.json";
 const HEALTH: &str = "Which path has your API's health check?";
 
 #[test]
-fn an_own_api_gets_long_timeouts_and_a_breaker_if_it_has_callers() {
-    for (flags, has_breaker, waits) in [
-        (KEYS, true, true),
-        (&format!("--recipe keys {KEYS}"), true, true),
-        (&format!("{KEYS} --key-from /id"), true, true),
-        (&format!("{KEYS} --api-keeps-keys 1d"), true, true),
-        (ORDER, true, true),
-        (&format!("{BANK} --caller X-Auth"), true, true),
-        ("--path /pay --caller none", false, true),
-        (&ORDER.replace("X-Auth", "None"), false, true),
-        (&format!("{BANK} --caller none"), false, true),
-        (&format!("{KEYS} --receipts"), true, true),
-        (&format!("{BANK} --caller X-Auth --receipts"), true, true),
-        ("--recipe form --path /pay --caller cookie:sid", false, false),
-        (&format!("--recipe watch {KEYS}"), false, false),
-        ("--path /events --webhook stripe", false, false),
+fn no_file_repeats_a_default_for_a_slow_or_failing_api() {
+    for flags in [
+        KEYS,
+        &format!("{KEYS} --api-keeps-keys 1d"),
+        &format!("{KEYS} --receipts"),
+        ORDER,
+        &format!("{BANK} --caller X-Auth"),
+        "--recipe form --path /pay --caller cookie:sid",
+        &format!("--recipe watch {KEYS}"),
+        "--path /events --webhook stripe",
+        "--recipe stripe",
+        "--recipe paypal",
     ] {
         let text = init(flags, &[]);
-        let count = |part| text.matches(part).count();
-        assert!(count("idempotency:") > 0, "{text}");
-        let breakers = if has_breaker { count("idempotency:") } else { 0 };
-        assert_eq!([count("circuit_breaker: true"), count("a bad batch")], [breakers; 2], "{text}");
-        let timeouts = [count("request_timeout: 80s"), count("\ndrain_timeout: 90s")];
-        assert_eq!(timeouts, [usize::from(waits); 2], "{text}");
-    }
-}
-
-#[test]
-fn a_file_that_exists_keeps_its_timeouts() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("old.yaml");
-    fs::write(&file, portable("--recipe watch --path /old --caller X-Auth")).unwrap();
-    for recipe in [ORDER, &format!("--recipe keys {KEYS}")] {
-        for upstream in ["api", "http://127.0.0.1:9001"] {
-            let printed = talk(&file, &format!("{recipe} --upstream {upstream}"), &[]).1.unwrap();
-            assert!(printed.contains("circuit_breaker: true"), "{printed}");
-            assert!(!printed.contains("_timeout"), "{printed}");
+        assert!(text.contains("idempotency:"), "{text}");
+        for setting in ["keyed_connections", "request_timeout", "drain_timeout", "circuit_breaker"]
+        {
+            assert!(!text.contains(setting), "{setting}: {text}");
         }
     }
 }
@@ -162,7 +143,10 @@ fn each_load_balancer_that_we_show_outwaits_the_file() {
         rest.split(|it: char| !it.is_ascii_digit()).next().unwrap().parse().unwrap()
     };
     let text = init("--recipe order --path /pay --order form:id --caller X-Auth", &[]);
-    let call = seconds(&text, "request_timeout: ");
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("new.yaml");
+    fs::write(&file, portable(KEYS)).unwrap();
+    let call = u32::try_from(load(&file).upstreams[0].request_timeout.as_secs()).unwrap();
     // The ledger can take five seconds before the call, and five after it.
     let whole = seconds(&text, "wait: ") + call + 10;
     for (file, name, needed) in [

@@ -100,7 +100,7 @@ fn each_comment_stands_once_and_a_sign_in_an_answer_is_no_comment() {
         let comments: Vec<_> = text.lines().filter_map(|line| line.split_once(" # ")).collect();
         let distinct: BTreeSet<_> = comments.iter().map(|(_, comment)| comment).collect();
         assert!(distinct.len() >= 7 && distinct.len() == comments.len(), "{text}");
-        for setting in ["order: \"/no#1\",", "store_key: always", "circuit_breaker: true"] {
+        for setting in ["order: \"/no#1\",", "store_key: always"] {
             assert_eq!(text.matches(setting).count(), 2, "{setting}: {text}");
         }
     }

@@ -46,25 +46,30 @@ fn each_stop_timeout_outlasts_the_slowest_call() {
         after(include_str!("../../../Dockerfile"), "--stop-timeout "),
         after(include_str!("../../../examples/compose/compose.yaml"), "stop_grace_period: "),
     ];
-    for (recipe, seconds) in [
-        ("keys --upstream http://api.test --path /pay --caller X-Auth", 80),
-        ("order --upstream http://api.test --path /pay --caller X-Auth --order /id", 80),
-        ("stripe", 80),
-        ("stripe-order", 80),
-        ("stripe-order --path /v1/refunds", 80),
-        ("paypal", 60),
-        ("adyen", 60),
-        ("square", 60),
+    for recipe in [
+        "keys --upstream http://api.test --path /pay --caller X-Auth",
+        "order --upstream http://api.test --path /pay --caller X-Auth --order /id",
+        "stripe",
+        "stripe-order",
+        "stripe-order --path /v1/refunds",
+        "paypal",
+        "adyen",
+        "square",
     ] {
-        let docker = init(&format!("--for docker --recipe {recipe}"), &[]);
-        assert_eq!(after(&docker, "request_timeout: "), seconds);
-        let stop = after(&docker, "--stop-timeout ");
-        assert_eq!(stop, seconds + 20);
+        let stop = after(&init(&format!("--for docker --recipe {recipe}"), &[]), "--stop-timeout ");
+        assert_eq!(stop, 100);
         assert!(shipped.iter().all(|it| *it >= stop), "{recipe}: {shipped:?}");
-        // The chart computes the grace period from this.
-        let helm = init(&format!("--for helm --recipe {recipe}"), &[]);
-        assert_eq!(after(&helm, "\n  drain_timeout: "), seconds + 10);
     }
+    // The chart computes the grace period from this.
+    let values = include_str!("../../../charts/oncegate/values.yaml");
+    assert_eq!(
+        after(
+            values,
+            "
+  drain_timeout: "
+        ),
+        90
+    );
 }
 
 #[test]

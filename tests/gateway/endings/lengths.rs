@@ -21,6 +21,8 @@ async fn start(ca: Option<&Authority>) -> (Upstream, Gateway, Home) {
         upstream = upstream.secure(server(&ca.sign("api", "IP:127.0.0.1"), None));
         config = config.upstream(&format!("tls: {{ ca: '{}' }}", ca.certificate().display()));
     }
+    // Only a reused connection could give the surplus to the next request.
+    config.upstream.insert_str(0, "keyed_connections: reuse, ");
     let (gateway, home) = Gateway::start(&config).await;
     (upstream, gateway, home)
 }

@@ -34,7 +34,7 @@ pub(super) async fn play(routes: &[Route], steps: Vec<Step>) {
     let mut api = Api::new();
     let config = Config::to(api.address())
         .listen(&format!("trusted_proxies: [{PROXY}]"))
-        .upstream("request_timeout: 10m")
+        .upstream("request_timeout: 10m, keyed_connections: reuse")
         .route("name: watched, match: { path_prefix: /watched }, idempotency: { scope: [X-Api-Key], mode: watch }")
         .route("name: bypassed, match: { path_prefix: /bypassed }, idempotency: { scope: [X-Api-Key], mode: bypass }")
         .top("drain_delay: 5m");

@@ -39,6 +39,7 @@ impl Shop {
         });
         let config = Config::to(upstream.address)
             .upstream("connect_timeout: 1s, request_timeout: 1s")
+            .rules("circuit_breaker: false")
             .rules(&rules.replace("forward_key: strip, ", ""));
         let (gateway, home) = Gateway::start(&config).await;
         Self { gateway, upstream, _home: home }

@@ -1,7 +1,7 @@
 // The recipes `stripe` and `stripe-order`, and `--api-keeps-keys`, with Stripe's SDK for Node.js.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
 import { compare, failure, installed, Provider } from "./compare.mjs";
@@ -51,12 +51,11 @@ function connect(port) {
   return { stripe, pay, refund, keyless: new Stripe("sk_test_1", { ...options, httpClient }) };
 }
 
-test("each recipe waits as long as the SDK", () => {
+test("the gateway waits as long as the SDK", () => {
   const seconds = new Stripe("sk_test_1").getApiField("timeout") / 1000;
-  for (const name of ["stripe", "stripe-order", "stripe-refund"]) {
-    const recipe = readFileSync(new URL(`../../../config/recipes/${name}.yaml`, import.meta.url), "utf8");
-    assert.match(recipe, new RegExp(`request_timeout: ${seconds}s`));
-  }
+  const schema = JSON.parse(execFileSync(process.env.ONCEGATE, ["schema"], { encoding: "utf8" }));
+  const upstream = schema.properties.upstreams.additionalProperties;
+  assert.equal(upstream.properties.request_timeout.default, `${seconds}s`);
 });
 
 compare({

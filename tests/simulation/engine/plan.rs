@@ -256,12 +256,10 @@ impl Plan {
             .set("allow", ALLOWED)
             .set("drain_timeout", text(self.drain_timeout))
             .set("ledger.timeout", text(self.ledger_timeout))
+            .set("idempotency.circuit_breaker", self.has_outage)
             .set("idempotency.on_session_loss", if pauses { "pause" } else { "abort" });
         if file.has_new_scope {
             builder = builder.set("idempotency.previous_scope", vec![CALLER[0]]);
-        }
-        if self.has_outage {
-            builder = builder.set("idempotency.circuit_breaker", true);
         }
         if !self.waits {
             builder = builder.set("idempotency.in_progress", "reject");

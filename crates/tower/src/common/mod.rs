@@ -10,10 +10,7 @@ mod pause;
 mod plan;
 mod previous;
 
-use oncegate_core::settings::{
-    Field, Shape, Text,
-    forms::{NAME, TIMEOUT},
-};
+use oncegate_core::settings::{Field, Shape, Text, forms::NAME};
 
 #[cfg(test)]
 pub(crate) use self::lending::usable;
@@ -68,11 +65,4 @@ pub const ANSWER_SECRETS: Field = Field::optional(
     "answer_secrets",
     Shape::Filled(&Shape::Secret),
     "Encrypts stored responses. Up to 8 secrets, each 32 random bytes as base64. The first encrypts, and all decrypt. `none` in first place stores clear text.",
-);
-
-pub const DRAIN_TIMEOUT: Field = Field::default(
-    "drain_timeout",
-    "40s",
-    TIMEOUT,
-    "After that, running requests may take this long to finish. Set it above every `request_timeout`.",
 );

@@ -5,7 +5,11 @@ use std::time::Duration;
 use oncegate_core::{
     domain::Secret,
     section,
-    settings::{Diagnostics, Field, Presence, Shape, Value, Warnings, forms::NAME, tree::Node},
+    settings::{
+        Diagnostics, Field, Presence, Shape, Value, Warnings,
+        forms::{NAME, TIMEOUT},
+        tree::Node,
+    },
     telemetry::KeyNaming,
 };
 use oncegate_ledger::codec::AnswerSecrets;
@@ -41,7 +45,7 @@ section! {
         lending: Lending => Some(lending),
         key_secret: Option<Secret> = common::KEY_SECRET,
         answer_secrets: AnswerSecrets = common::ANSWER_SECRETS => read_answer_secrets(file),
-        drain_timeout: Duration = common::DRAIN_TIMEOUT,
+        drain_timeout: Duration = Field::default("drain_timeout", "40s", TIMEOUT, ""),
         pub(super) route: (Matcher, Protection) = ROUTE_NAME; METHODS; ERRORS; IDEMPOTENCY => route,
         pub(super) has_error_pages: bool => Some(has_error_pages(file)),
         others: Matcher => Some(everything(None)),
@@ -144,5 +148,25 @@ impl LayerSettings {
         let mut route = RouteWarnings { all: warnings, section: &["idempotency"] };
         route.weaknesses(self.protection(), None, KeyNaming::default());
         route.storage(self.protection(), self.key_secret.is_some());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::layer::IdempotencyLayer;
+
+    #[test]
+    fn a_layer_drains_for_40_seconds_and_has_a_breaker_if_it_has_callers() {
+        let layer = IdempotencyLayer::builder("pay").memory();
+        let with_callers = layer.clone().scope(["x-api-key"]);
+        for (builder, has_breaker) in [
+            (with_callers.clone(), true),
+            (with_callers.set("idempotency.circuit_breaker", false), false),
+            (layer.set("idempotency.scope", "none").set("allow", "scope-none"), false),
+        ] {
+            let (settings, _) = builder.options.read(&builder.name).unwrap();
+            assert_eq!(settings.protection().circuit_breaker.is_some(), has_breaker);
+            assert_eq!(settings.drain_timeout.as_secs(), 40);
+        }
     }
 }

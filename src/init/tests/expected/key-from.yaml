@@ -27,8 +27,7 @@ key_secret: "${file:private/key-secret}" # keeps others from guessing keys
 answer_secrets: ["${file:private/answers-1}"] # encrypts stored responses
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Pays each order once for each caller, so the scope must never change. See docs/use-cases/pay-each-order-once.md.
@@ -38,8 +37,6 @@ routes:
     idempotency:
       scope: [X-Auth] # each caller has keys of its own
       namespace: pay # stays the same if you rename the route
-      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
-      circuit_breaker: true
       key: { from: "path:cart", client_key: ignore }
       # A decline frees the order, and so does a refusal that comes before your handler runs.
       responses: { "402": release, "405": release, "413": release, "415": release, "419": release, "428": release, "431": release, "503": unknown }

@@ -16,8 +16,7 @@ ledger:
 key_secret: "${file:private/key-secret}" # keeps others from guessing keys and receipts
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh, health: { path: /up }, request_timeout: 80s }
-drain_timeout: 90s # lets the slowest call finish; docs/operations/reloads-and-restarts.md has the stop timeout for it
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, health: { path: /up } }
 
 routes:
   # Each POST and PATCH needs an Idempotency-Key. A retry gets the response of the first request.
@@ -28,8 +27,6 @@ routes:
       verifier: callers # checks each request, even before a replay
       scope: ["claim:sub"] # each caller has keys of its own
       namespace: protected # stays the same if you rename the route
-      # While the API fails, new keys are refused and stay free. With only one caller, a bad batch can block everybody.
-      circuit_breaker: true
       fingerprint: { body: json } # a retry may reorder its JSON; remove this if you add `unknown_outcome.retry`
       store_key: true # shows operators the key of a payment that needs a decision
       # Each server of the API must have the middleware. If your handlers call a provider, keep

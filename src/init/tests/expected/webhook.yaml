@@ -16,7 +16,7 @@ ledger:
 key_secret: "${file:private/key-secret}" # keeps others from guessing keys
 
 upstreams:
-  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep, keyed_connections: fresh }
+  api: { endpoints: ["http://127.0.0.1:9000"], forwarded_headers: keep }
 
 routes:
   # Each POST and PATCH needs a signature. After a 2xx, the event no longer reaches the handler.

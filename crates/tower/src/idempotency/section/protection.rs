@@ -168,11 +168,12 @@ section! {
             Shape::List(&Shape::Section(RESPONSE_RULE)),
             "Up to 64 rules that also look at the headers and the body of a response. They come before `responses`. The first rule whose conditions all hold decides.",
         ) => read_rules(rules),
-        pub circuit_breaker: Option<CircuitBreaker> = Field::optional(
+        pub circuit_breaker: Option<CircuitBreaker> = Field::default(
             "circuit_breaker",
+            "true",
             Shape::Flag,
-            "If true, new keys get 503 while the API fails, so that they stay free for their retries. The breaker opens for an operation after ten failed calls since its last success, and its next success closes it. The failed calls also count for outlier detection.",
-        ) => Some(route.matching.filter(|_| rules.flag("circuit_breaker") == Some(true)).map(|it| CircuitBreaker::new(route.name, Arc::clone(&it.paths)))),
+            "If true, new keys get 503 while the API fails, so that they stay free for their retries. The breaker opens for an operation after ten failed calls since its last success, and its next success closes it. The failed calls also count for outlier detection. With a webhook, `keyless`, `scope: none` or `host_header: endpoint`, the default is false.",
+        ) => Some(route.matching.filter(|_| has_breaker(facts)).map(|it| CircuitBreaker::new(route.name, Arc::clone(&it.paths)))),
         /// Set if the API records each request under its receipt, so that retries can be sent.
         pub receipts: Option<Guarantee> = Field::optional(
             "receipts",
@@ -319,6 +320,19 @@ fn read_recipe(facts: &Facts<'_>) -> Option<Arc<Recipe>> {
     // A route for one host has one authority, which clients may write with or without a port.
     recipe.authority &= facts.matching?.host.is_none();
     Some(Arc::new(recipe))
+}
+
+/// By default, a route has none if one bad batch could block everybody, or if the API is a provider's. Nor has a
+/// route with `keyless`, whose buyers don't retry by themselves.
+fn has_breaker(facts: &Facts<'_>) -> bool {
+    let is_on = facts.rules.flag("circuit_breaker") == Some(true);
+    if !facts.rules.is_default("circuit_breaker") {
+        return is_on;
+    }
+    let has_callers = facts.scope.is_some_and(|scope| !scope.parts().is_empty());
+    let is_provider = facts.upstream.is_some_and(|upstream| upstream.names_endpoint);
+    let is_keyless = facts.get("keyless").is_some_and(|keyless| keyless.is_section());
+    is_on && has_callers && !is_provider && !is_keyless
 }
 
 fn read_replay_header(facts: &Facts<'_>) -> Option<HeaderName> {

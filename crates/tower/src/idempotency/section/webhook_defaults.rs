@@ -14,12 +14,13 @@ use oncegate_core::{
 use crate::webhook::Scheme;
 
 /// Senders redeliver for days and then give up, and wait only a few seconds for each response.
-const COMMON: [(&[&str], &str); 5] = [
+const COMMON: [(&[&str], &str); 6] = [
     (&["unknown_outcome"], "{ retry: { attempts: 100 } }"),
     (&["retention", "completed"], "7d"),
     (&["retention", "unknown"], "7d"),
     (&["in_progress"], "{ wait: 3s }"),
     (&["fingerprint", "host"], "ignore"),
+    (&["circuit_breaker"], "false"),
 ];
 
 /// Skips values that have a wrong form, because the check reports them.
