@@ -69,7 +69,7 @@ fn ill() -> Readiness {
 fn api() -> Api {
     let settings = Settings { timeout: SOON, ..Settings::memory() };
     let operator = Arc::new(Embedded::open(&settings).unwrap());
-    Api { operator, directory: Arc::new(Numbered::default()) }
+    Api::new(operator, Arc::new(Numbered::default()))
 }
 
 fn access() -> Access {

@@ -8,7 +8,7 @@ use std::{
 use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
 use oncegate_ledger::{
     Amendment, BoxFuture, Counts, DecideError, Ended, Entry, EraseError, LedgerError, LedgerStatus,
-    ListError, Operator, Page, Query,
+    ListError, Operator, Page, Query, UnknownIds,
     codec::encode_note,
     lifecycle::{
         decide::{
@@ -145,16 +145,19 @@ impl Operator for Embedded {
         })
     }
 
-    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
+    fn is_on_duty(&self) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
+    fn unknown_ids(&self) -> BoxFuture<'_, Result<UnknownIds, LedgerError>> {
+        if self.core.store.totals().unknown == 0 {
+            return Box::pin(std::future::ready(Ok(UnknownIds::default())));
+        }
         let core = Arc::clone(&self.core);
-        let listing = tokio::task::spawn_blocking(move || unsettled(&core));
+        let listing = tokio::task::spawn_blocking(move || unsettled(&core).map(UnknownIds::from));
         Box::pin(
             async move { listing.await.unwrap_or_else(|_panicked_or_cancelled| Err(closed())) },
         )
-    }
-
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
-        Box::pin(std::future::ready(Ok(self.core.store.totals().unknown)))
     }
 
     fn watched(&self, days: u32) -> BoxFuture<'_, Result<Vec<Counts>, LedgerError>> {

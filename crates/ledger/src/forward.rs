@@ -80,8 +80,14 @@ macro_rules! forward_operator {
             self.ask($crate::Operator::unsettled)
         }
 
-        fn count_unknown(&self) -> $crate::BoxFuture<'_, Result<u64, $crate::LedgerError>> {
-            self.ask($crate::Operator::count_unknown)
+        fn is_on_duty(&self) -> $crate::BoxFuture<'_, Result<bool, $crate::LedgerError>> {
+            self.ask($crate::Operator::is_on_duty)
+        }
+
+        fn unknown_ids(
+            &self,
+        ) -> $crate::BoxFuture<'_, Result<$crate::UnknownIds, $crate::LedgerError>> {
+            self.ask($crate::Operator::unknown_ids)
         }
 
         fn watched(

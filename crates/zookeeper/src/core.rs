@@ -12,7 +12,7 @@ use super::{
     contention::Contention,
     erasures::known::Erasures,
     heap::Heap,
-    hints::{order::UnknownSince, pending::PendingHints},
+    hints::{ListedHints, order::UnknownSince, pending::PendingHints},
     paths::Layout,
     records::Records,
     session::{
@@ -47,6 +47,7 @@ pub(super) struct Core {
     pub(super) new_keys: NewKeys,
     pub(super) records: Option<Arc<Records>>,
     pub(super) unknown_since: UnknownSince,
+    pub(super) listed_hints: ListedHints,
     pub(super) pending_hints: PendingHints,
 }
 
@@ -83,6 +84,7 @@ impl Core {
             heap: Heap::default(),
             new_keys: NewKeys::default(),
             unknown_since: UnknownSince::default(),
+            listed_hints: ListedHints::default(),
             pending_hints: PendingHints::default(),
         })
     }

@@ -21,15 +21,20 @@ pub(super) async fn read_entry(
     let Some((children, found)) = read(core, session, key).await? else {
         return records::entry(core, session, key).await;
     };
+    Ok(entry_of(key, found, &children))
+}
+
+/// `None` if the key is absent. See [`Found::into_state`] for the `children`.
+pub(super) fn entry_of(key: KeyId, found: Found, children: &[String]) -> Option<Entry> {
     let (expires_at, since) = (found.expires_at(), Some(found.written_at));
-    Ok(match found.into_state(&children) {
+    match found.into_state(children) {
         State::Absent => None,
         State::InProgress(intent) => Some(Entry::in_progress(key, intent)),
         State::Completed(record) => Some(Entry::completed(key, &record)),
         State::Unknown(unknown) => {
             Some(Entry { expires_at, ..Entry::unknown(key, unknown.intent, since) })
         }
-    })
+    }
 }
 
 /// Reads a key's nodes and its record at one moment. `None` without a record.

@@ -10,7 +10,7 @@ pub(super) async fn show(
     State((api, readiness, metrics)): State<(Api, Readiness, Metrics)>,
     visitor: Visitor,
 ) -> Response {
-    let census = api.census(1).await.ok();
+    let census = api.look().await.ok().map(|look| look.census);
     let trouble = readiness.check(true).err().map(|reason| reason.to_string());
     let switched_off = api.directory.switched_off();
     let routes = api.directory.routes().into_iter().map(

@@ -74,8 +74,7 @@ fn rendered() -> String {
         records::took(records::Operation::Look, Duration::from_millis(1));
         records::waiting(1, 2, Duration::from_secs(3));
         record_stored(&Stored { in_progress: 1, completed: 2, unknown: 3, bytes: 4 });
-        record_census(Some(Census::default()));
-        record_census(None);
+        record_census(Census::default());
         keys_unknown(3);
         circuit_open("charges", false);
         route_mode("charges", "bypass", false);

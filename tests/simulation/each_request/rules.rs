@@ -194,7 +194,7 @@ impl Stage {
     /// Counts first, because a list can repair what the count lacks.
     async fn is_listed(&self) -> bool {
         let gateway = self.gateway(1);
-        gateway.operator().count_unknown().await.is_ok_and(|count| count == 1)
+        gateway.operator().unknown_ids().await.is_ok_and(|ids| ids.count == 1)
             && gateway.unknown_keys().list(None).await.is_ok_and(|page| page.keys.len() == 1)
     }
 

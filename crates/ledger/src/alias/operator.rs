@@ -9,7 +9,7 @@ use oncegate_core::domain::{FencingToken, KeyId, Link, Probed, Record, StoredRes
 
 use crate::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, KeyState, Ledger, LedgerError,
-    LedgerStatus, ListError, Operator, Page, Query, Sealing,
+    LedgerStatus, ListError, Operator, Page, Query, Sealing, UnknownIds,
 };
 
 /// Wraps the operator's side of a ledger. `show` and `list` also let each unknown alias follow its key.
@@ -230,8 +230,12 @@ impl Operator for Aliases {
         self.inner.unsettled()
     }
 
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
-        self.inner.count_unknown()
+    fn is_on_duty(&self) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        self.inner.is_on_duty()
+    }
+
+    fn unknown_ids(&self) -> BoxFuture<'_, Result<UnknownIds, LedgerError>> {
+        self.inner.unknown_ids()
     }
 
     fn is_duty_in_doubt(&self) -> bool {

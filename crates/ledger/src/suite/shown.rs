@@ -130,7 +130,7 @@ pub async fn unknown_keys_are_listed_by_their_age_in_both_directions<H: Operator
         harness.advance(UNKNOWN / 100).await;
     }
     executing(&ledger, request(2)).await.commit(answer("receipt")).await.unwrap();
-    assert_eq!(operator.count_unknown().await.unwrap(), 5);
+    assert_eq!(operator.unknown_ids().await.unwrap().count, 5);
     for limit in [1, 2, 5, 100] {
         for oldest_first in [true, false] {
             let state = Some(KeyState::Unknown);

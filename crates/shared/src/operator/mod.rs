@@ -29,7 +29,7 @@ use std::{
 use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
 use oncegate_ledger::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, Ledger, LedgerError,
-    LedgerStatus, ListError, Operator, Page, Query, Server, SessionView,
+    LedgerStatus, ListError, Operator, Page, Query, Server, SessionView, UnknownIds,
     codec::encode_note,
     lifecycle::{
         decide::{decidable, ensure_forceable, ensure_releasable, ensure_unseen, sighted},
@@ -164,22 +164,19 @@ impl Operator for Shared {
         Box::pin(async { Ok(watch::replace(&self.core, name, note, rows::NOTE_KEPT).await?) })
     }
 
-    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        self.run(async |core| {
-            let is_sweeper = core.seen().is_sweeper;
-            Ok(if is_sweeper { sweep::unknown(core).await?.keys.clone() } else { Vec::new() })
-        })
+    fn is_on_duty(&self) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(std::future::ready(Ok(self.core.seen().is_sweeper)))
     }
 
     fn is_duty_in_doubt(&self) -> bool {
         self.core.sweeping.is_in_doubt()
     }
 
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
+    fn unknown_ids(&self) -> BoxFuture<'_, Result<UnknownIds, LedgerError>> {
         self.run(async |core| {
             // The status page asks, and must not wait for a ledger that is down.
             core.usable()?;
-            Ok(sweep::unknown(core).await?.count)
+            sweep::unknown(core).await
         })
     }
 

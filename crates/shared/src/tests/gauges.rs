@@ -1,7 +1,11 @@
 //! An outage of the store ends no alert.
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusRecorder};
-use oncegate_ledger::Operator;
+use oncegate_core::domain::{Cause, KeyId};
+use oncegate_ledger::{
+    Begin, Operator,
+    suite::requests::{executing, request},
+};
 use tokio::time::sleep;
 
 use super::harness::{SECOND, SESSION_TIMEOUT, World};
@@ -34,6 +38,28 @@ async fn unknown_keys_stay_counted_until_another_gateway_has_had_time_to_count_t
     gateway.heal();
     sleep(4 * SESSION_TIMEOUT).await;
     assert!(!gateway.shared.is_duty_in_doubt());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_unknown_key_is_counted_at_once_among_many() {
+    let world = World::new().await;
+    let (counting, other) = (world.gateway().await, world.gateway().await);
+    for number in 0..1100_u64 {
+        let mut id = [0; 32];
+        id[..8].copy_from_slice(&number.to_le_bytes());
+        let begin = Begin { key: KeyId::from_bytes(id), ..request(0) };
+        executing(&other.ledger, begin).await.abandon(Cause::TimedOut).await.unwrap();
+    }
+    assert_eq!(counting.shared.unknown_ids().await.unwrap().count, 1100);
+
+    for key in 1..=100 {
+        other.give_up(key).await;
+    }
+
+    for _ in 0..2 {
+        let ids = counting.shared.unknown_ids().await.unwrap();
+        assert_eq!((ids.count, ids.keys.len()), (1200, 1200));
+    }
 }
 
 #[tokio::test(start_paused = true)]

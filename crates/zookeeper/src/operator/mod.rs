@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 use oncegate_core::domain::{FencingToken, KeyId, Probed, Record, StoredResponse};
 use oncegate_ledger::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, KeyState, LedgerError,
-    LedgerStatus, ListError, Operator, Page, Query, lifecycle::state::State,
+    LedgerStatus, ListError, Operator, Page, Query, UnknownIds, lifecycle::state::State,
 };
 use tokio::{
     sync::oneshot,
@@ -128,23 +128,18 @@ impl Operator for ZooKeeper {
         })
     }
 
-    fn unsettled(&self) -> BoxFuture<'_, Result<Vec<KeyId>, LedgerError>> {
-        Box::pin(async {
-            match elected(&self.core).await {
-                Some(session) => hints::keys(&self.core, &session).await,
-                None => Ok(Vec::new()),
-            }
-        })
+    fn is_on_duty(&self) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        Box::pin(async { Ok(elected(&self.core).await.is_some()) })
     }
 
     fn is_duty_in_doubt(&self) -> bool {
         self.core.sweeping.is_in_doubt()
     }
 
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
+    fn unknown_ids(&self) -> BoxFuture<'_, Result<UnknownIds, LedgerError>> {
         Box::pin(async {
             let session = self.core.sessions.any().ok_or_else(|| self.core.unavailable())?;
-            hints::count::count(&self.core, &session).await.map_err(|error| unavailable(&error))
+            Ok(hints::keys(&self.core, &session).await?.into())
         })
     }
 

@@ -9,7 +9,7 @@ use super::fresh_session;
 use crate::{
     core::Core,
     hints::{self, order::Place},
-    session::{Session, join::join_all},
+    session::Session,
 };
 
 /// Keys that are read at once.
@@ -65,8 +65,7 @@ pub(super) async fn list(core: &Arc<Core>, query: Query) -> Result<Page, ListErr
 
 /// Reads keys with the notes about them, and remembers since when they are unknown.
 async fn read(core: &Arc<Core>, session: &Session, keys: &[KeyId]) -> Vec<Read> {
-    let reads = keys.iter().map(|key| Box::pin(hints::read(core, session, *key))).collect();
-    let entries = keys.iter().copied().zip(join_all(reads).await);
+    let entries = keys.iter().copied().zip(hints::many::read(core, session, keys).await);
     let learn = |(key, entry): Read| {
         let unknown = entry.as_ref().ok().and_then(Option::as_ref);
         let unknown = unknown.filter(|entry| entry.state == KeyState::Unknown);

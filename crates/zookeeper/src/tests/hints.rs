@@ -87,6 +87,27 @@ async fn a_hint_that_was_refused_for_good_is_added_by_the_next_sweep() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_hint_that_was_right_is_deleted_after_its_key_was_released() {
+    let rig = Rig::start();
+    let gateway = open(rig.settings(0)).await;
+    let hold = executing(&(Arc::clone(&gateway) as _), request(1)).await;
+    let token = hold.token();
+    hold.abandon(Cause::TimedOut).await.unwrap();
+    sleep(40 * MOMENT).await;
+    let refusal = rig
+        .servers
+        .trap_each(0, Mishap::Refuse(Error::NoAuth), |it| it.has(Verb::Delete, "/unknown/"));
+    gateway.release(request(1).key, token).await.unwrap();
+    sleep(MOMENT).await;
+    assert_eq!(gateway.unknown_ids().await.unwrap().count, 1);
+
+    drop(refusal);
+    sleep(40 * MOMENT).await;
+
+    assert_eq!(gateway.unknown_ids().await.unwrap().count, 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_key_that_was_shown_as_unknown_is_in_the_next_list() {
     let clock = Clock::following_tokio(Timestamp::from_millis(1_800_000_000_000));
     let _servers = Servers::start(1, clock.clone(), TICK, Duration::ZERO);

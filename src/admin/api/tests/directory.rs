@@ -115,8 +115,13 @@ impl Directory for Numbered {
         false
     }
 
-    fn resent_until(&self, _entry: &Entry) -> Option<Result<Timestamp, NotResent>> {
-        None
+    fn resent_until(&self, entry: &Entry) -> Option<Result<Timestamp, NotResent>> {
+        let mark = entry.annex().resend.as_ref()?;
+        Some(
+            mark.has_attempts_after(entry.attempt)
+                .then(|| mark.end())
+                .ok_or(NotResent::TooManyAttempts),
+        )
     }
 
     fn release_condition(&self, _entry: &Entry) -> Option<(&'static str, String)> {

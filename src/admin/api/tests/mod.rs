@@ -2,6 +2,7 @@
 
 mod access;
 mod audit;
+mod census;
 mod console;
 pub(in crate::admin) mod directory;
 mod find;

@@ -72,10 +72,7 @@ impl Harness {
     fn over(ledger: Embedded, token: Option<&str>) -> Self {
         let ledger = Arc::new(ledger);
         let asked = Arc::<Mutex<Vec<KeyName>>>::default();
-        let api = Api {
-            operator: Arc::clone(&ledger) as _,
-            directory: Arc::new(Numbered(Arc::clone(&asked))),
-        };
+        let api = Api::new(Arc::clone(&ledger) as _, Arc::new(Numbered(Arc::clone(&asked))));
         let token = token.map(|token| Secret::new(token.as_bytes()));
         let recorder = PrometheusBuilder::new().build_recorder();
         let metrics = Metrics::new(recorder.handle(), DroppedLines::default());

@@ -10,7 +10,7 @@ use oncegate_core::domain::{
 };
 use oncegate_ledger::{
     Amendment, BoxFuture, Counts, DecideError, Entry, EraseError, LedgerError, LedgerStatus,
-    ListError, Operator, Page, Query,
+    ListError, Operator, Page, Query, UnknownIds,
 };
 use oncegate_tower::{
     arbiter::{Inquired, Inquiry},
@@ -112,7 +112,11 @@ impl Operator for Slow {
         unreachable!("no question needs this")
     }
 
-    fn count_unknown(&self) -> BoxFuture<'_, Result<u64, LedgerError>> {
+    fn is_on_duty(&self) -> BoxFuture<'_, Result<bool, LedgerError>> {
+        unreachable!("no question needs this")
+    }
+
+    fn unknown_ids(&self) -> BoxFuture<'_, Result<UnknownIds, LedgerError>> {
         unreachable!("no question needs this")
     }
 
