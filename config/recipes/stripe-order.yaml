@@ -19,7 +19,9 @@ routes:
       # So use one Stripe account, and let only your own services reach the gateway.
       scope: none
       key: { from: "form:metadata[invoice]", client_key: ignore }
-      fingerprint: { body: form, host: ignore, headers: [Stripe-Account, Stripe-Context] }
+      # A call with another secret key gets an error, and never the response of the first. So give test mode a
+      # `namespace` of its own. After you rotate the key, an unknown invoice needs a person.
+      fingerprint: { body: form, host: ignore, headers: [Authorization, Stripe-Account, Stripe-Context] }
       # Stripe gets the same key with each attempt, and keeps it for 24 hours.
       forward_key: replace
       unknown_outcome: { retry: { within: 23h } }

@@ -35,11 +35,12 @@ async fn check_names_each_mistake_once_and_leaves_a_choice_alone() {
     let chosen = read(OLD, "stripe")
         .replace("store_key: always", "store_key: always\n      required: true")
         .replace("responses: { ", "responses: { \"400\": store, ");
-    let cases: [(String, &[&str]); 11] = [
+    let cases: [(String, &[&str]); 12] = [
         (read(OLD, "stripe"), &["stores its 400", "`required: false`"]),
         (read(OLD, "square"), &["replays a 500"]),
         (read(OLD, "paypal"), &["INSTRUMENT_DECLINED"]),
         (with_refunds(&new("stripe-order")), &["the refund of a paid invoice"]),
+        (new("stripe-order").replace("[Authorization, ", "["), &["in test mode"]),
         (chosen, &[]),
         (read(OLD, "stripe").replace("api.stripe.com", "api.example"), &[]),
         (new("stripe"), &[]),
@@ -62,7 +63,9 @@ async fn check_names_each_mistake_once_and_leaves_a_choice_alone() {
 #[tokio::test]
 #[ignore = "is slow: run tests/run.sh"]
 async fn check_names_each_mistake_of_a_later_recipe_once_and_adds_no_warning() {
-    let last = |name| read(LAST, name);
+    // Without that header, the recipes for Stripe's orders get a warning.
+    let last =
+        |name| read(LAST, name).replace("headers: [Stripe-", "headers: [Authorization, Stripe-");
     let mut cases: Vec<(String, &[&str])> = vec![
         (last("stripe"), &["`idempotency_error`"]),
         (last("stripe-order"), &[]),

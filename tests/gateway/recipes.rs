@@ -157,6 +157,23 @@ async fn an_invoice_is_freed_by_a_decline_but_not_while_its_buyer_can_authentica
 }
 
 #[tokio::test]
+async fn a_live_call_never_gets_the_response_of_one_in_test_mode() {
+    for (recipe, path) in
+        [("stripe-order", "/v1/payment_intents"), ("stripe-refund", "/v1/refunds")]
+    {
+        let stripe = Recipe::start(recipe).await;
+        let without_secret = Request::new("POST", path)
+            .header("Content-Type", "application/x-www-form-urlencoded")
+            .body("amount=5&metadata[invoice]=7&metadata[refund]=7");
+        let with = |secret| without_secret.clone().header("Authorization", secret);
+        assert_eq!(stripe.runs(&with("Bearer sk_test_1")).await, 1);
+        for other in [with("Bearer sk_live_1"), without_secret.clone()] {
+            assert_eq!(stripe.refusal(&other).await, "key-reused", "{recipe}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn paypal_captures_once_although_the_token_is_renewed() {
     let paypal = Recipe::start("paypal").await;
     let capture = || call("/v2/checkout/orders/o1/capture").header("PayPal-Request-Id", "k");

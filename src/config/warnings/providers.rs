@@ -28,6 +28,7 @@ enum Mistake {
     StripeRequiresKey,
     StripeStores400,
     StripeRefundIsPayment,
+    StripeJoinsModes,
     SquareStores500,
     PaypalStores422,
 }
@@ -62,6 +63,13 @@ pub(super) fn providers(warnings: &mut Warnings<'_>, config: &Config) {
                     && takes(route, "/v1/refunds")
                     && payments.contains(&*rules.namespace)
                     && rules.key_from.as_ref().is_some_and(|it| is_only_invoice(&it.to_text())),
+            ),
+            (
+                Mistake::StripeJoinsModes,
+                is_stripe
+                    && is_order
+                    && rules.scope.is_none()
+                    && !rules.recipe.compares_authorization(),
             ),
             (
                 Mistake::SquareStores500,
@@ -180,6 +188,10 @@ impl Mistake {
             Self::StripeRefundIsPayment => {
                 "a refund has the key of its invoice's payment, so the refund of a paid invoice \
                  gets 400; give refunds their own route, namespace and key"
+            }
+            Self::StripeJoinsModes => {
+                "a call in live mode gets the response of an equal one in test mode, and is never \
+                 made; add `Authorization` to `fingerprint.headers`"
             }
             Self::SquareStores500 => {
                 "Square's SDK repeats a call after a 5xx, but this route replays a 500, and a 503 \
