@@ -30,7 +30,7 @@ pub(crate) fn configuration(file: &Path, setup: &Setup) -> Finding {
     if !dangers.is_empty() {
         // It is no failure, because older gateways may be running with this file.
         let mut detail = format!("a start or a reload refuses {file}: see `oncegate check`");
-        let names: BTreeSet<_> = dangers.iter().map(|danger| &danger.name).collect();
+        let names: BTreeSet<_> = dangers.iter().map(|danger| &danger.usual().line).collect();
         detail.extend(names.into_iter().flat_map(|name| [" [", name, "]"]));
         return Finding::new(Severity::Warn, "configuration", detail);
     }

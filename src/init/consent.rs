@@ -2,156 +2,138 @@
 //!
 //! Only the user knows whether such a statement is true, so it comes from `--allow` or from a "yes".
 
-use oncegate_core::settings::{Danger, Name, meant};
+use std::collections::HashSet;
+
+use oncegate_core::settings::{Danger, Name, Statement, meant};
 
 use super::{
+    draft::Draft,
     error::InitError,
     question::{Ask, Question},
+    recipe::Allowed,
+    shell::shell_word,
+    token_cure,
 };
 
-/// What a new file, or the new routes of a file, get without any statement of the user.
-#[derive(Debug, Default)]
+/// What a new file, or the new routes of a file, get with the user's statements so far.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Findings {
-    pub(crate) dangers: Vec<Danger>,
+    /// One for each subject and kind.
+    dangers: Vec<Danger>,
     /// The other names that have an effect in `allow`.
-    pub(crate) warnings: Vec<String>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Consent {
-    /// What to add to `allow`.
-    pub(super) names: Vec<Name>,
-    /// The warnings about the statements that only the switch to protection will need.
-    pub(super) warnings: String,
+    warnings: Vec<String>,
 }
 
 const FLAG: &str = "--allow";
 
-const VERIFIER: &str = "let the gateway verify the login, and name its account:
-  for JWTs:           --issuer URL --audience NAME --caller claim:sub
-  for opaque tokens:  --introspection URL --client-id ID --audience NAME --caller claim:sub
-  for other logins:   --forward-auth URL --caller claim:X-Account-Id";
-
-/// The cures in terms of flags. Any other error names a cure that also fits `init`.
-const CURES: [(Name, &str); 5] = [
-    (Name::ScopeAuthorization, VERIFIER),
-    (Name::OrderScope, VERIFIER),
-    (
-        Name::ScopeForgeable,
-        "name a credential that your API checks, like `--caller X-Api-Key` or `--caller \
-         cookie:sessionid`, or a verified claim, like `--issuer URL --audience NAME --caller claim:sub`.",
-    ),
-    (Name::KeylessScope, "name the cookie of the session, like `--caller cookie:sessionid`."),
-    (
-        Name::LedgerAuth,
-        "give `--store` a URL with the password. The address of etcd can't have one, so there, add \
-         the flag below, and then replace its name in `allow` with the login.",
-    ),
-];
-
-/// Reads a value of `--allow`.
-pub(super) fn name(text: &str) -> Result<Name, String> {
-    let found = Name::ALL.iter().copied().find(|name| name.as_str() == text);
-    found.ok_or_else(|| {
-        let known: Vec<_> = Name::ALL.iter().map(|name| name.as_str()).collect();
-        match meant(text, &known) {
-            Some(meant) => format!("did you mean `{meant}`?"),
-            None => "write one name that an error or a warning shows, like `scope-authorization`"
-                .to_owned(),
+/// Checks a value of `--allow`.
+pub(super) fn line(text: &str) -> Result<String, String> {
+    let name = text.split_once('/').map_or(text, |(name, _subject)| name);
+    let known: Vec<_> = Name::ALL.iter().map(|name| name.as_str()).collect();
+    if known.contains(&name) {
+        return Ok(text.to_owned());
+    }
+    Err(match meant(name, &known) {
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None => {
+            "write one name that an error or a warning shows, like `scope-authorization`".to_owned()
         }
     })
 }
 
-/// Asks for each statement that is not `given`, and fails at the first "no".
+/// Asks for each statement that no flag gives, and fails at the first "no".
 ///
-/// Shadow mode protects nothing, so its routes only get a warning.
+/// `findings_with` loads the routes as they protect, with these lines. Shadow mode needs the same statements,
+/// because its report would miss each duplicate that protection misses.
 pub(super) fn get(
-    given: &[Name],
-    findings: &Findings,
-    is_shadow: bool,
-    ask: Ask<'_>,
-) -> Result<Consent, InitError> {
-    let mut consent = Consent::default();
-    for &name in given {
-        findings.check_effect(name)?;
-        if !consent.names.contains(&name) {
-            consent.names.push(name);
+    draft: &Draft<'_>,
+    findings_with: impl Fn(&[Allowed]) -> Result<Findings, InitError>,
+) -> Result<Vec<Allowed>, InitError> {
+    let first = findings_with(&[])?;
+    let (mut findings, mut allowed) = (first.clone(), Vec::new());
+    let mut flags: Vec<_> = draft.arguments.allow.iter().collect();
+    // A statement about a secret changes what the other parts of its scope need.
+    while let Some((flag, given)) = flags.iter().find_map(|it| Some((*it, findings.meaning(it)?))) {
+        flags.retain(|other| *other != flag);
+        allowed.push(given);
+        findings = findings_with(&allowed)?;
+    }
+    // A plain name for several subjects is no mistake of its own, because their errors show a flag for each.
+    if let Some(flag) =
+        flags.iter().find(|flag| !first.statements().any(|it| it.1.name.as_str() == **flag))
+    {
+        let mistake = format!(
+            "`{flag}` has no effect, because the file gets no such error or warning; leave it out"
+        );
+        return Err(InitError::Mistake { flag: FLAG, mistake });
+    }
+    while let Some(danger) = findings.dangers.first() {
+        let Some(stated) = ask_for(danger, &token_cure::explain(danger, draft), draft.ask)? else {
+            let refusals = findings.dangers.iter().map(|it| first.refusal(it, draft));
+            return Err(InitError::Dangerous(refusals.collect::<Vec<_>>().join("\n\n")));
+        };
+        allowed.push(stated);
+        findings = findings_with(&allowed)?;
+    }
+    Ok(allowed)
+}
+
+fn ask_for(danger: &Danger, explanation: &str, ask: Ask<'_>) -> Result<Option<Allowed>, InitError> {
+    let mut before = format!("{explanation}\n");
+    for statement in &danger.statements {
+        let text = &format!("{before}Or do you guarantee that {}?", statement.fact);
+        let question = Question { text, flag: FLAG, example: "no", ..Question::EXTRA };
+        if question.is_yes(None, ask)? {
+            return Ok(Some(Allowed::of(statement)));
         }
+        before.clear();
     }
-    let mut refusals = Vec::new();
-    for danger in findings.first_of_each_kind().filter(|it| !given.contains(&it.kind)) {
-        let (name, explanation) = (danger.kind.as_str(), findings.explanation(danger.kind));
-        let statement = danger.kind.statement().unwrap_or("you accept that");
-        if is_shadow && is_of_route(danger) {
-            consent.warnings.extend([format!(
-                "warning: the switch to protection will be refused, because {explanation}\n\
-                 If {statement}, write `{name}` into `allow` instead.\n"
-            )]);
-        } else if refusals.is_empty() && is_stated(&explanation, statement, ask)? {
-            consent.names.push(danger.kind);
-        } else {
-            refusals.push(format!("{explanation}\nIf {statement}, add `{FLAG} {name}` instead."));
-        }
-    }
-    if refusals.is_empty() { Ok(consent) } else { Err(InitError::Dangerous(refusals.join("\n\n"))) }
-}
-
-pub(super) fn is_of_route(danger: &Danger) -> bool {
-    danger.error.field().starts_with("routes[")
-}
-
-fn is_stated(explanation: &str, statement: &str, ask: Ask<'_>) -> Result<bool, InitError> {
-    let text = &format!("{explanation}\nOr do you guarantee that {statement}?");
-    Question { text, flag: FLAG, example: "no", ..Question::EXTRA }.is_yes(None, ask)
-}
-
-/// What is wrong, and its cure.
-pub(super) fn explain(danger: &Danger) -> String {
-    // The last sentences are about stored keys, which a new route lacks, and about `allow`.
-    let text = danger.error.text();
-    let text = text.split_once(". If ").map_or(text, |(before, _)| before);
-    let wrong = text.split_once("; ").map_or(text, |(wrong, _)| wrong);
-    // A browser's cookie is no token that a verifier could read.
-    let is_renewed_cookie =
-        danger.kind == Name::ScopeAuthorization && wrong.starts_with("the cookie ");
-    match CURES.iter().find(|(name, _)| *name == danger.kind && !is_renewed_cookie) {
-        Some((_, cure)) => format!("{wrong}; {cure}"),
-        None => format!("{text}."),
-    }
+    Ok(None)
 }
 
 // === impl Findings ===
 
 impl Findings {
-    fn check_effect(&self, name: Name) -> Result<(), InitError> {
-        let text = name.as_str();
-        if self.dangers.iter().any(|it| it.kind == name)
-            || self.warnings.iter().any(|it| it == text)
-        {
-            return Ok(());
-        }
-        let mistake = format!(
-            "`{text}` has no effect, because the file gets no such error or warning; leave it out"
-        );
-        Err(InitError::Mistake { flag: FLAG, mistake })
+    pub(crate) fn new(mut dangers: Vec<Danger>, warnings: Vec<String>) -> Self {
+        let mut seen = HashSet::new();
+        dangers.retain(|danger| seen.insert(danger.subject.line(danger.usual().name)));
+        Self { dangers, warnings }
     }
 
-    /// One name in `allow` covers all routes, so it gets one question.
-    fn first_of_each_kind(&self) -> impl Iterator<Item = &Danger> {
-        let is_first = |(at, danger): &(usize, &Danger)| {
-            self.dangers[..*at].iter().all(|earlier| earlier.kind != danger.kind)
-        };
-        self.dangers.iter().enumerate().filter(is_first).map(|(_, danger)| danger)
+    fn statements(&self) -> impl Iterator<Item = (&Danger, &Statement)> {
+        let all = self.dangers.iter();
+        all.flat_map(|danger| danger.statements.iter().map(move |it| (danger, it)))
     }
 
-    /// Each different cause of the dangers of this `kind`.
-    fn explanation(&self, kind: Name) -> String {
-        let mut causes = Vec::new();
-        for cause in self.dangers.iter().filter(|it| it.kind == kind).map(explain) {
-            if !causes.contains(&cause) {
-                causes.push(cause);
+    /// What a value of `--allow` adds to the file, if it names one subject or a warning.
+    fn meaning(&self, flag: &str) -> Option<Allowed> {
+        for (danger, statement) in self.statements() {
+            if flag == danger.subject.line(statement.name) {
+                return Some(Allowed { line: flag.to_owned(), ..Allowed::of(statement) });
+            }
+            if flag == statement.line || flag == self.flag(danger, statement.name) {
+                return Some(Allowed::of(statement));
             }
         }
-        causes.join("\n")
+        let is_warning = self.warnings.iter().any(|name| name == flag);
+        is_warning.then(|| Allowed { line: flag.to_owned(), fact: None })
+    }
+
+    /// The value of `--allow` for a statement. The plain `name` will do if it can mean no other new subject.
+    fn flag(&self, danger: &Danger, name: Name) -> String {
+        let mut named = self.statements().filter(|(_, statement)| statement.name == name);
+        match (named.next(), named.next()) {
+            (Some((only, _)), None) if only.subject == danger.subject => name.as_str().to_owned(),
+            _ => danger.subject.line(name),
+        }
+    }
+
+    /// What is wrong, its cure, and the flag for each statement.
+    fn refusal(&self, danger: &Danger, draft: &Draft<'_>) -> String {
+        let mut refusal = token_cure::explain(danger, draft);
+        refusal.extend(danger.statements.iter().map(|Statement { name, fact, .. }| {
+            format!("\nIf {fact}, add `{FLAG} {}` instead.", shell_word(&self.flag(danger, *name)))
+        }));
+        refusal
     }
 }

@@ -171,7 +171,8 @@ impl<'a> Draft<'a> {
                 login::lacks_claim(caller, &question).or_else(|| mistake(caller, Some(verifier)))
             };
             // A typed claim that doesn't fit the verifier is asked again.
-            let given = caller.filter(|it| arguments.caller.is_some() || mistake(it).is_none());
+            let given = arguments.login.caller(caller.as_deref());
+            let given = given.filter(|it| arguments.caller.is_some() || mistake(it).is_none());
             caller = Some(question.caller(given.as_deref(), self.ask, mistake)?);
         }
         let caller = caller.ok_or(InitError::Unanswered(CALLER.flag))?;

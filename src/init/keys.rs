@@ -278,6 +278,8 @@ pub(super) fn answers(
     let verifier = arguments.login.verifier(given, suggested, of_file, ask, |verifier| {
         mistake(draft, [&upstream, &path, login::caller_question(verifier).example], Some(verifier))
     })?;
+    let given = arguments.login.caller(given);
+    let given = given.as_deref();
     let mistake = |caller: &str| mistake(draft, [&upstream, &path, caller], verifier.as_ref());
     let caller = match (&verifier, &callers) {
         (Some(verifier), _) => {

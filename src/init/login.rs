@@ -3,9 +3,11 @@
 use std::{collections::BTreeSet, path::Path};
 
 use clap::Args;
-use http::Uri;
+use http::{HeaderName, Uri, header::AUTHORIZATION};
+use oncegate_core::domain::{Identity, Role};
 
 use super::{
+    caller,
     error::InitError,
     grammar,
     question::{Ask, NONE, Question},
@@ -121,6 +123,22 @@ impl Login {
         flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
     }
 
+    /// The header with the JWT, if `--issuer` comes with a `caller` that names it in place of a claim.
+    fn token_header<'a>(&self, caller: Option<&'a str>) -> Option<&'a str> {
+        let caller = caller.filter(|it| self.kind_of_flags() == Some("jwt") && !has_claim(it))?;
+        let is_token = |part: &&str| part.parse().is_ok_and(|name| can_have_jwt(&name));
+        caller::parts(caller).map(|(_, part)| part.trim_start_matches("header:")).find(is_token)
+    }
+
+    /// The value of `--caller`, with a claim in place of the header that has the JWT.
+    pub(super) fn caller(&self, given: Option<&str>) -> Option<String> {
+        let Some(token) = self.token_header(given) else { return given.map(str::to_owned) };
+        let others =
+            caller::parts(given?).filter(|(_, it)| it.trim_start_matches("header:") != token);
+        let others = others.flat_map(|(optional, part)| [",", optional, part]);
+        Some(["claim:sub"].into_iter().chain(others).collect())
+    }
+
     /// `None` if a header identifies callers. `suggested` is a kind of verifier.
     ///
     /// One `of_file` comes first, unless a flag describes another.
@@ -132,7 +150,8 @@ impl Login {
         ask: Ask<'_>,
         mistake: impl Fn(&FirstVerifier) -> Option<String>,
     ) -> Result<Option<FirstVerifier>, InitError> {
-        let mut fitting: Vec<_> = of_file.iter().filter(|it| self.describes(it)).collect();
+        let header = self.token_header(caller);
+        let mut fitting: Vec<_> = of_file.iter().filter(|it| self.describes(it, header)).collect();
         // No flag says "without a requirement".
         if self.first_flag().is_some() && fitting.iter().any(|it| it.require.0.is_empty()) {
             fitting.retain(|it| it.require.0.is_empty());
@@ -166,11 +185,12 @@ impl Login {
                 mistake(&discovering(tried))
             })?;
         }
+        verifier.settings.extend(header.map(|name| ("header", name.to_owned())));
         Ok(Some(discovering(verifier)))
     }
 
-    /// Whether the `verifier` has the value of each flag that was given.
-    fn describes(&self, verifier: &Settings) -> bool {
+    /// Whether the `verifier` has the value of each flag that was given, and reads the `header` if there is one.
+    fn describes(&self, verifier: &Settings, header: Option<&str>) -> bool {
         let url = verifier.kind.url();
         let is_url = |text: &String| text.parse::<Uri>().is_ok_and(|it| url == Some(&it));
         let has_audience = |all: &[String]| {
@@ -188,6 +208,7 @@ impl Login {
                 self.issuer.as_ref().is_none_or(|it| jwt.issuers.contains(it))
                     && self.jwks.as_ref().is_none_or(is_source)
                     && has_audience(&jwt.audiences)
+                    && header.is_none_or(|it| jwt.header.as_ref().is_some_and(|own| own == it))
             }
             Kind::Introspection(own) => {
                 self.introspection.as_ref().is_none_or(is_url)
@@ -302,6 +323,17 @@ pub(super) fn caller_question(verifier: &FirstVerifier) -> Question<'static> {
 /// The mistake of a `caller` that doesn't use its verifier.
 pub(super) fn lacks_claim(caller: &str, question: &Question<'_>) -> Option<String> {
     (!has_claim(caller)).then(|| format!("has no claim; write one like `{}`", question.example))
+}
+
+/// Whether this header, which is not `Authorization`, could have a JWT that names its caller.
+pub(super) fn can_have_jwt(header: &HeaderName) -> bool {
+    let identity = Identity::Header(header.clone());
+    header != AUTHORIZATION
+        && match identity.role() {
+            Role::Login => true,
+            Role::Unknown => identity.is_renewed() || identity.is_credential(),
+            Role::Verified | Role::ConstantSecret | Role::Account | Role::PerTry => false,
+        }
 }
 
 pub(super) fn has_claim(caller: &str) -> bool {

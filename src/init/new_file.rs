@@ -55,7 +55,7 @@ pub(super) fn write(
     is_production: bool,
     next: &Next,
 ) -> Result<(Setup, Printout), InitError> {
-    let Draft { arguments, environment, ask, .. } = *draft;
+    let Draft { arguments, environment, .. } = *draft;
     let file = &arguments.config;
     let create_secrets = || -> Result<NewFiles<'_>, InitError> {
         let mut files = NewFiles::next_to(file);
@@ -65,13 +65,13 @@ pub(super) fn write(
     };
     let load = |text: &str| load(file, text, environment);
     let text = &token::add(text, is_production, arguments.target);
-    // The file only loads with its secrets. But Ctrl-C at a question must leave none behind.
-    let trial_secrets = create_secrets()?;
-    let findings = findings(load(text)?, site);
-    drop(trial_secrets);
-    let consent = consent::get(&arguments.allow, &findings, next.is_shadow(), ask)?;
+    let allowed = consent::get(draft, |allowed| {
+        // The file only loads with its secrets. But Ctrl-C at a question must leave none behind.
+        let _trial_secrets = create_secrets()?;
+        Ok(findings(load(&mode::protected(&with_allowed(text, allowed)))?, site))
+    })?;
     let files = create_secrets()?;
-    let text = &with_allowed(text, &consent.names);
+    let text = &with_allowed(text, &allowed);
     let (mut loaded, text) = if next.is_shadow() {
         let (switched, watched) = (load(&mode::switched(text))?, mode::watched(text));
         if load(&watched)?.routes.iter().any(|route| route.idempotency.is_some()) {
@@ -93,7 +93,6 @@ pub(super) fn write(
     if is_production {
         printout.steps.insert_str(0, next.watch_step());
     }
-    printout.changes.insert_str(0, &consent.warnings);
     // All routes have the same scope, and so the same warnings.
     loaded.warnings.dedup_by(|one, other| one.text() == other.text());
     Ok((loaded, printout))
@@ -112,5 +111,5 @@ fn findings(loaded: Setup, site: FirstSite<'_>) -> Findings {
         warnings.push(Name::ZooKeeperVersion.as_str());
     }
     let warnings = warnings.into_iter().map(str::to_owned).collect();
-    Findings { dangers: loaded.dangers, warnings }
+    Findings::new(loaded.dangers, warnings)
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use http::HeaderName;
-use oncegate_core::domain::Identity;
+use oncegate_core::domain::{Identity, Role};
 
-use super::{document::Document, key::plain};
+use super::document::Document;
 
 /// What the security schemes say.
 #[derive(Debug, Default)]
@@ -22,34 +22,7 @@ pub(crate) struct Callers<'a> {
     accounts: Vec<String>,
 }
 
-/// The names of headers that choose an account end with one of these, and maybe with one of [`ID_WORDS`].
-const ACCOUNT_WORDS: [&str; 13] = [
-    "account",
-    "behalfof",
-    "business",
-    "company",
-    "entity",
-    "merchant",
-    "org",
-    "organisation",
-    "organization",
-    "project",
-    "realm",
-    "tenant",
-    "workspace",
-];
-
-const ID_WORDS: [&str; 6] = ["uuid", "guid", "id", "code", "name", "number"];
-
 const CONSTANT_ENDS: [&str; 4] = ["key", "passphrase", "password", "secret"];
-
-/// Whether the value of this header seems to say whose money moves.
-pub(super) fn is_account(header: &str) -> bool {
-    let name = plain(header);
-    // `X-Merchant-Request-Id` changes with each retry.
-    let name = ID_WORDS.iter().find_map(|word| name.strip_suffix(word)).unwrap_or(&name);
-    ACCOUNT_WORDS.iter().any(|word| name.ends_with(word))
-}
 
 /// Some files list it as a credential. A client that upgrades between two tries would be another caller.
 fn is_version(header: &str) -> bool {
@@ -109,7 +82,8 @@ impl<'a> Callers<'a> {
         let (mut operations, mut requiring) = (0, BTreeMap::<&str, usize>::new());
         for headers in keyed {
             operations += 1;
-            for (name, required) in headers.iter().filter(|(it, _)| is_account(it) && is_plain(it))
+            for (name, required) in
+                headers.iter().filter(|(it, _)| Role::chooses_account(it) && is_plain(it))
             {
                 *requiring.entry(name).or_default() += usize::from(*required);
             }

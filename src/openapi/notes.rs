@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use oncegate_core::domain::Role;
 use oncegate_core::settings::cite;
 use oncegate_tower::idempotency::Protection;
 
-use super::{callers::is_account, key::Key, operation::Operation};
+use super::{key::Key, operation::Operation};
 
 /// How many operations a line names.
 const MAX_NAMED: usize = 3;
@@ -61,13 +62,13 @@ pub(super) fn ignored_headers(protected: &[(&Operation, &Protection)]) -> Vec<St
             rules.scope.headers().chain(&rules.recipe.headers).chain(token).collect();
         for (name, required) in &operation.declared.headers {
             let is_read = rules.header == **name || read.iter().any(|it| **it == **name);
-            if !is_read && (*required || is_account(name)) {
+            if !is_read && (*required || Role::chooses_account(name)) {
                 ignored.entry(name).or_default().push(*operation);
             }
         }
     }
     let note = |(name, operations): (&String, Vec<_>)| {
-        let advice = if is_account(name) {
+        let advice = if Role::chooses_account(name) {
             "so one account can get another's response, and lose its payment; add it to `scope` \
              (`--caller`)"
         } else {

@@ -287,9 +287,11 @@ fn two_payments(rules: &Protection, sent @ [first, second]: [&Routed<'_>; 2]) ->
 
 /// The end of a sentence about the fingerprints, and a remedy.
 fn content(sent: [&Routed<'_>; 2]) -> Option<String> {
-    let recipe = sent[0].recipe()?;
+    let recipe = &sent[0].recipe()?;
     let Parts { named: parts, unnamed } = difference::of_content(recipe, sent);
     let is_boundary = |part: &Part| [Part::Boundary, Part::Header(CONTENT_TYPE)].contains(part);
+    let of_user = sent[0].rules?.user_headers(sent[0].request.headers());
+    let is_of_user = |part: &Part| matches!(part, Part::Header(name) if name == AUTHORIZATION || of_user.contains(name));
     let is_other_page = sent[0].kind() == Some(KeyKind::Content)
         && compared::page_tokens(sent[0]).iter().any(|token| parts.contains(token));
     let remedy = if is_other_page {
@@ -312,9 +314,10 @@ fn content(sent: [&Routed<'_>; 2]) -> Option<String> {
         "That tells a validation from a payment. If both are one click, let your script or proxy send the \
          same headers each time (docs/use-cases/requests-without-a-key.md#other-headers)."
             .to_owned()
-    } else if parts == [Part::Header(AUTHORIZATION)] {
+    } else if parts.iter().all(is_of_user) {
         "That keeps one user from getting another's response. If both are one user with a renewed \
-         token, add a `verifier` (docs/guide/keys-and-callers.md#a-token-is-renewed-before-the-retry)."
+         token, put a claim of a `verifier` into the scope, and keep the old one as `previous_scope` \
+         (docs/guide/keys-and-callers.md#a-token-is-renewed-before-the-retry)."
             .to_owned()
     } else if parts == [Part::Host] {
         "If both hosts lead to one API, write `fingerprint.host: ignore`.".to_owned()

@@ -28,7 +28,7 @@ pub(super) fn notes(sent: &Routed<'_>) -> Vec<String> {
 }
 
 fn content(sent: &Routed<'_>) -> Option<String> {
-    let recipe = sent.recipe()?;
+    let recipe = &sent.recipe()?;
     let mut parts = vec!["the caller".to_owned(), "the method".to_owned()];
     parts.extend(recipe.authority.then(|| "the host".to_owned()));
     parts.extend(["the path".to_owned(), "the query".to_owned()]);
@@ -107,7 +107,7 @@ fn pages(sent: &Routed<'_>) -> Option<String> {
 
 /// The compared fields and headers that look as if each page had another value.
 pub(super) fn page_tokens(sent: &Routed<'_>) -> Vec<Part> {
-    let Some(recipe) = sent.recipe() else { return Vec::new() };
+    let Some(recipe) = &sent.recipe() else { return Vec::new() };
     let mut fields =
         body::fields(Recipe::QUERY, sent.request.uri().query().unwrap_or("").as_bytes());
     fields.retain(|name, _| recipe.ignored.iter().all(|ignored| ignored != name));
@@ -180,7 +180,7 @@ fn is_random(value: &str) -> bool {
 
 /// The fields of a form that the fingerprint covers. `None` for other bodies.
 fn compared(sent: &Routed<'_>) -> Option<Fields> {
-    let recipe = sent.recipe()?;
+    let recipe = &sent.recipe()?;
     let mut fields = body::multipart(&sent.request).or_else(|| body::form(&sent.request))?;
     fields.retain(|name, _| {
         recipe.mode != BodyMode::None && recipe.ignored.iter().all(|ignored| ignored != name)

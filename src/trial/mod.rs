@@ -50,8 +50,8 @@ struct Trial {
     effect: Option<Disposition>,
     /// Whether the route seems to protect only the one id that its path contains.
     has_id_in_path: bool,
-    /// Whether the route has the warning `scope-authorization`.
-    has_token_in_scope: bool,
+    /// Sentences about retries with another token, which the trial can't send.
+    other_retries: Vec<String>,
     /// What `keyless` does to a purchase that is no duplicate, as a sentence.
     equal_purchase: Option<String>,
     /// What else the gateway would do with the request, besides stopping its duplicates.
@@ -163,7 +163,7 @@ async fn run(
         rows,
         effect,
         has_id_in_path,
-        has_token_in_scope: notes::has_token_in_scope(file, &first),
+        other_retries: notes::other_retries(file, &first),
         equal_purchase: compared::equal_purchase(&first, &keyless),
         notes,
         stand_ins: stand_ins::of(file, lacking, &captured, has_new_boundary, given.is_some()),

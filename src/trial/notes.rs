@@ -1,17 +1,21 @@
 //! Says what else the gateway would do with a request, besides stopping its duplicates.
 
+use http::HeaderName;
 use oncegate_core::{
-    domain::{KeyCarrier, KeySource, ReferenceSource},
+    domain::{Identity, KeyCarrier, KeySource, ReferenceSource, Role},
     settings::Name,
 };
-use oncegate_tower::routing::{
-    Target,
-    pattern::{PathPattern, Segment},
+use oncegate_tower::{
+    idempotency::identify::KeyKind,
+    routing::{
+        Target,
+        pattern::{PathPattern, Segment},
+    },
 };
 
 use super::{
     body, compared, key,
-    names::{MAX_LISTED, joined},
+    names::{MAX_LISTED, joined, shown},
     routed::Routed,
 };
 use crate::{
@@ -21,6 +25,15 @@ use crate::{
 
 /// In bytes. A shorter order would be found in names like `step-2`.
 const MIN_PREFIXED_ORDER: usize = 3;
+
+/// What a route's scope costs, by the name of its error.
+const SCOPES: [(Name, &str); 2] = [
+    (Name::ScopeAuthorization, "A retry with a renewed token, signature or session runs again"),
+    (
+        Name::ScopeForgeable,
+        "A stranger with the scope's values gets the response, and a retry with others runs again",
+    ),
+];
 
 pub(super) fn of(config: &Config, captured: &[&Routed<'_>]) -> Vec<String> {
     let mut notes = Vec::new();
@@ -56,8 +69,30 @@ pub(super) fn ids_in_paths(file: &Setup, sent: &Routed<'_>) -> Vec<String> {
         .collect()
 }
 
-pub(super) fn has_token_in_scope(file: &Setup, sent: &Routed<'_>) -> bool {
-    sent.protected().is_some() && warnings(file, sent, Name::ScopeAuthorization).next().is_some()
+/// Says which retries the scope or the fingerprint doesn't recognise, although the trial's own retry was.
+pub(super) fn other_retries(file: &Setup, sent: &Routed<'_>) -> Vec<String> {
+    let Some(rules) = sent.protected() else { return Vec::new() };
+    let has = |name| warnings(file, sent, name).next().is_some();
+    let of_scope = SCOPES.iter().filter(|(name, _)| has(*name));
+    let mut sentences: Vec<_> =
+        of_scope.map(|(name, text)| format!("{text} [{}].", name.as_str())).collect();
+    let recipe = sent.recipe().filter(|_| sent.kind() != Some(KeyKind::Content));
+    let is_token = |name: &&HeaderName| {
+        let header = Identity::Header((*name).clone());
+        sent.request.headers().contains_key(*name)
+            && rules.scope.headers().all(|own| own != *name)
+            && (header.is_renewed() || header.role() == Role::Login)
+    };
+    let tokens = recipe.iter().flat_map(|it| &it.headers).filter(is_token);
+    let tokens: Vec<_> = tokens.map(|name| format!("`{}`", shown(name.as_str()))).collect();
+    if !tokens.is_empty() {
+        sentences.push(format!(
+            "A retry must repeat {}. With a renewed token or a new signature, it doesn't run, but gets \
+             `key-reused` and no replay.",
+            joined(&tokens, "and")
+        ));
+    }
+    sentences
 }
 
 /// The field and the text of each danger or warning with this name, for the route that protects the
@@ -70,7 +105,7 @@ fn warnings<'a>(
     let own = sent.enforced().and(sent.route);
     let index = own.and_then(|own| file.routes.iter().position(|it| it.name == own.name));
     let start = index.map_or_else(String::new, |index| format!("routes[{index}]."));
-    let dangers = file.dangers.iter().filter(move |it| it.kind == name);
+    let dangers = file.dangers.iter().filter(move |it| it.usual().name == name);
     let warnings = file.warnings.iter().filter(move |it| it.name() == Some(name.as_str()));
     let dangers = dangers.map(|it| (it.error.field(), it.error.text()));
     let all = dangers.chain(warnings.map(|it| (it.field(), it.text())));

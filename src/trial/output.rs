@@ -9,9 +9,6 @@ use super::{Answer, Case, Mark, Row, Trial};
 /// In characters.
 const WIDTH: usize = 100;
 
-const RENEWED_TOKEN: &str =
-    "A retry with a renewed token, signature or session runs again [scope-authorization].";
-
 pub(super) fn passes(trial: &Trial) -> bool {
     trial.rows.iter().all(|row| row.runs == 1 || !row.case.must_run_once())
 }
@@ -93,7 +90,7 @@ fn verdict(trial: &Trial) -> Vec<String> {
     };
     let equal = trial.equal_purchase.as_ref().map_or_else(String::new, |it| format!(" {it}"));
     let mut parts = vec![format!("{}{equal}{reused}{effect}", about_duplicates(trial))];
-    parts.extend(trial.has_token_in_scope.then(|| RENEWED_TOKEN.to_owned()));
+    parts.extend_from_slice(&trial.other_retries);
     parts
 }
 

@@ -89,10 +89,12 @@ impl<'a> Routed<'a> {
     }
 
     /// How the route compares the request.
-    pub(super) fn recipe(&self) -> Option<&'a Arc<Recipe>> {
-        let rules = self.rules?;
+    pub(super) fn recipe(&self) -> Option<Arc<Recipe>> {
+        let (rules, headers) = (self.rules?, self.request.headers());
         let keyless = rules.keyless.as_ref().filter(|_| self.kind() == Some(KeyKind::Content));
-        Some(keyless.map_or(&rules.recipe, |keyless| keyless.recipe(self.request.headers())))
+        let mut recipe = Arc::clone(keyless.map_or(&rules.recipe, |it| it.recipe(headers)));
+        Arc::make_mut(&mut recipe).headers.extend(rules.user_headers(headers));
+        Some(recipe)
     }
 
     /// For how long its response is stored, with the name of the setting.

@@ -78,7 +78,7 @@ pub(super) fn of(
         notes.push(format!("No case tests what `oncegate check` warns about: {}.", listed(&names)));
     }
     let is_own = |it: &&Danger| !lacking.iter().any(|field| it.error.field().starts_with(field));
-    let names = config.dangers.iter().filter(is_own).map(|it| format!("`{}`", it.name));
+    let names = config.dangers.iter().filter(is_own).map(|it| format!("`{}`", it.usual().line));
     let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
     if !names.is_empty() {
         notes.push(format!(

@@ -31,7 +31,7 @@ async fn a_payment_runs_once_after_a_validation_with_the_same_body() {
     let builder = IdempotencyLayer::builder("checkout")
         .scope(["cookie:sid"])
         .keyless(Duration::from_hours(1))
-        .set("allow", "keyless-bytes")
+        .set("allow", ["keyless-bytes", "scope-authorization"])
         .set("idempotency.keyless.other_headers", "compare")
         .file(folder.path().join("ledger.redb"));
     builder.init().await.unwrap();

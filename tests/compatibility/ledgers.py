@@ -33,7 +33,13 @@ IMPORTED = ["imported.paid", "imported.broken", "traced.resolved", "untraced.res
 IMPORTED_TOKEN = 2**52
 
 # The errors that a recorded file may have. The changelog has the upgrade step for each.
-KNOWN_ERRORS = {"admin-without-token", "authorization-not-compared", "keyless-bytes"}
+KNOWN_ERRORS = {
+    "admin-without-token",
+    "authorization-not-compared",
+    "keyless-bytes",
+    "order-scope",
+    "scope-authorization",
+}
 
 
 class Ledger:
@@ -48,7 +54,7 @@ class Ledger:
         self.config.write_text((folder / "oncegate.yaml").read_text())
         # Another scope or fingerprint would cure these errors, too, but change the ids of the keys.
         errors = allow_errors(binary, self.config, self.variables)
-        assert errors <= KNOWN_ERRORS, errors
+        assert {line.partition("/")[0] for line in errors} <= KNOWN_ERRORS, errors
         # The release that added this setting also added erasures, moves and `oncegate ledger`.
         self.is_recent = "answer_secrets" in self.config.read_text()
         # The same release added `keyless`, `mode: retire` and limits for resends.

@@ -45,27 +45,112 @@ fn a_file_passes_with_the_names_that_its_errors_give() {
 }
 
 #[test]
-fn a_scope_needs_a_credential_that_is_not_renewed() {
+fn only_a_known_constant_secret_and_the_account_beside_it_need_no_statement() {
     for (scope, expected) in [
         ("X-Api-Key", ""),
-        ("X-Api-Key, X-Account-Id", ""),
-        ("X-Api-Key, User-Agent", ""),
-        ("'optional:X-Api-Key', 'optional:cookie:sid'", ""),
+        ("X-Api-Key, X-Account-Id, 'optional:X-Tenant'", ""),
+        ("'optional:X-Api-Key', 'optional:cookie:PHPSESSID'", ""),
         ("'cookie:sessionid'", ""),
         ("X-Account-Id", "scope-forgeable"),
         ("X-Public-Key", "scope-forgeable"),
+        ("X-Partner-Ref", "scope-forgeable"),
         ("'cookie:user'", "scope-forgeable"),
         ("X-Account-Id, 'optional:X-Api-Key'", "scope-forgeable"),
         ("'optional:X-Account-Id', 'optional:X-Api-Key'", "scope-forgeable"),
         ("Authorization", "scope-authorization"),
+        ("X-Auth", "scope-authorization"),
+        ("X-Auth, X-Account-Id", "scope-authorization"),
+        ("X-Tenant-Key", "scope-authorization"),
         ("X-Api-Key, X-JWT", "scope-authorization"),
+        ("X-Api-Key, User-Agent", "scope-authorization"),
+        ("X-Api-Key, X-User-Key", "scope-authorization"),
         ("X-SessionId", "scope-authorization"),
         ("Cookie", "scope-authorization"),
         ("'cookie:accessToken'", "scope-authorization"),
+        ("'cookie:appSession'", "scope-authorization"),
         ("'cookie:shop_session'", "scope-authorization"),
     ] {
         assert_eq!(needed(&with_rules(&format!("scope: [{scope}]"))), expected, "{scope}");
     }
+}
+
+fn passes(file: &str, allowed: &str) -> bool {
+    check_text(&format!("{file}\nallow: [{allowed}]")).passes
+}
+
+#[test]
+fn an_unknown_name_takes_either_statement_but_a_token_only_one() {
+    for (scope, takes_proxy) in [
+        ("Private-Merchant-Id", true),
+        ("X-Auth", true),
+        ("Authorization", false),
+        ("X-Amzn-Oidc-Data", false),
+        ("X-Api-Key, X-Device", false),
+    ] {
+        let file = with_rules(&format!("scope: [{scope}]"));
+        assert!(passes(&file, "scope-authorization"), "{scope}");
+        assert_eq!(passes(&file, "scope-forgeable"), takes_proxy, "{scope}");
+    }
+}
+
+#[test]
+fn a_stated_secret_vouches_for_the_account_beside_it_but_a_proxys_header_does_not() {
+    let file = with_rules("scope: [Private-Merchant-Id, X-Account-Id]");
+    assert!(passes(&file, "scope-authorization/payments:private-merchant-id"));
+    assert!(!passes(&file, "scope-forgeable/payments:private-merchant-id"));
+}
+
+#[test]
+fn a_statement_covers_one_header_or_cookie() {
+    for (name, first, second, lines) in [
+        (
+            "scope-authorization",
+            "X-Shopify-Access-Token",
+            "Authorization",
+            ["x-shopify-access-token", "authorization"],
+        ),
+        ("scope-authorization", "'cookie:a_sid'", "X-Auth", ["cookie:a_sid", "x-auth"]),
+        ("scope-authorization", "X-Api-Key, X-Auth", "X-Auth", ["+x-auth", "x-auth"]),
+        ("scope-forgeable", "X-Account-Id", "X-User", ["x-account-id", "x-user"]),
+    ] {
+        let (first, second) = (format!("scope: [{first}]"), format!("scope: [{second}]"));
+        assert!(passes(&with_route(&with_rules(&first), "payments", &first), name));
+
+        let file = with_route(&with_rules(&first), "payments", &second);
+        let lines = lines.map(|subject| format!("{name}/payments:{subject}"));
+        assert_eq!(needed(&file), lines.join(" "));
+        for allowed in [name, &format!("{name}/payments"), &format!("{name}, {}", lines[0])] {
+            assert!(!passes(&file, allowed), "{allowed}");
+        }
+        assert!(passes(&file, &format!("{name}, {}", lines.join(", "))));
+    }
+}
+
+#[test]
+fn each_plain_name_can_have_a_subject_of_its_own() {
+    let file = with_route(&with_rules("scope: [Authorization]"), "payments", "scope: [X-User]");
+    assert!(passes(&file, "scope-authorization, scope-forgeable"));
+    assert!(!passes(&file, "scope-authorization") && !passes(&file, "scope-forgeable"));
+}
+
+#[test]
+fn a_statement_covers_one_path_which_its_route_names() {
+    let route = |name: &str, matching: &str| {
+        format!(
+            "  - {{ name: {name}, match: {{ {matching} }}, upstream: payments, \
+             idempotency: {{ scope: [X-Api-Key] }} }}\n"
+        )
+    };
+    let file =
+        |routes: &[String]| MINIMAL.replace("routes:\n", &format!("routes:\n{}", routes.concat()));
+    let shop = route("shop", "path: /shops/1234/pay, methods: [POST]");
+    let same = route("same", "path: /shops/1234/pay, methods: [PATCH]");
+    assert_eq!(needed(&file(&[shop.clone(), same])), "path-id");
+    let orders = route("orders", "path: [/orders/5678/pay, /orders/9012/pay]");
+    assert_eq!(
+        needed(&file(&[shop, orders])),
+        "path-id/payments:shop path-id/payments:orders:1 path-id/payments:orders:2"
+    );
 }
 
 #[test]
@@ -84,8 +169,8 @@ fn the_cure_for_a_token_keeps_the_other_parts_and_the_stored_keys() {
 fn keyless_needs_a_payer_in_each_request() {
     for (scope, expected) in [
         ("X-Api-Key", "keyless-scope"),
-        ("X-Api-Key, 'optional:cookie:id'", "keyless-scope"),
-        ("X-Api-Key, 'cookie:id'", ""),
+        ("X-Api-Key, 'optional:cookie:sessionid'", "keyless-scope"),
+        ("X-Api-Key, 'cookie:sessionid'", ""),
     ] {
         let rules =
             format!("scope: [{scope}], keyless: {{ window: 9s }}, fingerprint: {{ body: raw }}");
@@ -198,6 +283,7 @@ fn no_error_is_cut_off() {
         })
         .collect();
     let report = check_text(&MINIMAL.replace("routes:\n", &format!("{unused}routes:\n{routes}")));
-    assert_eq!(report.names(), ["path-pattern"; 250]);
+    let lines = (0..250).map(|number| format!("path-pattern/payments:r{number}"));
+    assert_eq!(report.names(), lines.collect::<Vec<_>>());
     assert_eq!(report.summary, "x.yaml: 250 errors");
 }

@@ -12,4 +12,3 @@ routes:
     match: { path_prefix: /v1/refunds }
     upstream: payments
     idempotency: { scope: [Cookie, X-Real-IP, Host], namespace: refunds }
-allow: [scope-authorization]

@@ -72,7 +72,7 @@ const gateway = await Gateway.start({
     match: { path_prefix: / }
     upstream: payments
     errors: html
-    idempotency: { scope: ["cookie:sid"], keyless: { window: 10m }, fingerprint: { body: form } }`,
+    idempotency: { scope: ["cookie:sessionid"], keyless: { window: 10m }, fingerprint: { body: form } }`,
 });
 
 /**
@@ -82,7 +82,7 @@ const gateway = await Gateway.start({
 async function load(path) {
   runs = 0;
   const page = await open({ admin: gateway.address }, { path, expected: /Failed to load resource/ });
-  await page.context().addCookies([{ name: "sid", value: crypto.randomUUID(), url: page.url() }]);
+  await page.context().addCookies([{ name: "sessionid", value: crypto.randomUUID(), url: page.url() }]);
   await page.evaluate("new Promise((ready) => (window.jQuery ?? setTimeout)(ready))");
   await page.route(
     (/** @type {URL} */ url) => url.pathname === "/",

@@ -8,8 +8,8 @@ use oncegate_testing::{
 use crate::keys::keys;
 
 const SECRETS: &str = "answer_secrets: ['b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=']";
-const SCOPE: &str = "scope: ['cookie:sid']";
-const COOKIES: &str = "Set-Cookie: a=marker; HttpOnly\r\nSet-Cookie: sid=marker\r\n";
+const SCOPE: &str = "scope: ['cookie:sessionid']";
+const COOKIES: &str = "Set-Cookie: a=marker; HttpOnly\r\nSet-Cookie: sessionid=marker\r\n";
 
 fn config(upstream: &Upstream, rules: &str) -> Config {
     Config { rules: rules.into(), ..Config::to(upstream.address) }
@@ -37,22 +37,22 @@ fn file_has_cookies(home: &Home) -> bool {
 async fn one_cookie_is_the_caller_in_the_gateway_and_in_the_layer() {
     let (upstream, service) = (Upstream::start(), Service::default());
     let (gateway, _home) = Gateway::start(&config(&upstream, SCOPE)).await;
-    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sid"]).memory();
+    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sessionid"]).memory();
     let layer = layer.build().await.unwrap();
     for server in [gateway.address, service.with_axum(&layer).await] {
-        for other in ["sid=a", "sid=A", "sid=a==", "sid=a b"] {
+        for other in ["sessionid=a", "sessionid=A", "sessionid=a==", "sessionid=a b"] {
             assert!(!ask(server, &click(other)).await.is_replay(), "{other}");
         }
         for same in [
-            "_ga=2;sid=a",
-            "x=é\nsid = a ;",
-            "sid=\"a\"",
-            "sid=a; sid=a",
-            "xsid=b; x=sid=b; y=\"; sid=a",
+            "_ga=2;sessionid=a",
+            "x=é\nsessionid = a ;",
+            "sessionid=\"a\"",
+            "sessionid=a; sessionid=a",
+            "xsessionid=b; x=sessionid=b; y=\"; sessionid=a",
         ] {
             assert!(ask(server, &click(same)).await.is_replay(), "{same}");
         }
-        for absent in ["", "sid", "sid=", "sid=\"\"", "sid2=a"] {
+        for absent in ["", "sessionid", "sessionid=", "sessionid=\"\"", "sessionid2=a"] {
             assert_eq!(ask(server, &click(absent)).await.code(), "scope-missing", "{absent}");
         }
     }
@@ -63,24 +63,27 @@ async fn one_cookie_is_the_caller_in_the_gateway_and_in_the_layer() {
 async fn an_ambiguous_cookie_runs_nothing_wherever_the_route_names_it() {
     let upstream = Upstream::start();
     for rules in [
-        "scope: ['cookie:sid'], scope_missing: anonymous",
-        "scope: [X-Api-Key, 'optional:cookie:sid']",
-        "scope: [X-Api-Key], previous_scope: ['cookie:sid']",
+        "scope: ['cookie:sessionid'], scope_missing: anonymous",
+        "scope: [X-Api-Key, 'optional:cookie:sessionid']",
+        "scope: [X-Api-Key], previous_scope: ['cookie:sessionid']",
     ] {
         let (gateway, _home) = Gateway::start(&config(&upstream, rules)).await;
         for cookies in [
-            "sid=a; sid=b",
-            "sid=a\nsid=b",
-            "sid=; sid=b",
-            "sid=a; SID=b",
-            "x=1, sid=b",
-            "sid=a; x=1 sid=b",
-            "sid=a, _ga=1",
-            "sid=\"a;b\"",
+            "sessionid=a; sessionid=b",
+            "sessionid=a\nsessionid=b",
+            "sessionid=; sessionid=b",
+            "sessionid=a; SESSIONID=b",
+            "x=1, sessionid=b",
+            "sessionid=a; x=1 sessionid=b",
+            "sessionid=a, _ga=1",
+            "sessionid=\"a;b\"",
         ] {
             assert_eq!(gateway.ask(&click(cookies)).await.status, 400, "{rules}: {cookies}");
         }
-        assert_eq!(gateway.ask(&click("sid=a").header("Connection", "cookie")).await.status, 400);
+        assert_eq!(
+            gateway.ask(&click("sessionid=a").header("Connection", "cookie")).await.status,
+            400
+        );
     }
     assert_eq!(upstream.count(), 0);
 }
@@ -89,15 +92,18 @@ async fn an_ambiguous_cookie_runs_nothing_wherever_the_route_names_it() {
 async fn only_the_browser_sees_its_stored_cookies_and_only_with_the_setting() {
     let upstream = Upstream::always(answer("302 Found", COOKIES, ""));
     let (gateway, home) = Gateway::start(&replaying(&upstream)).await;
-    let first = gateway.ask(&click("sid=a")).await;
-    assert_eq!(gateway.ask(&click("sid=a")).await.lines("set-cookie"), first.lines("set-cookie"));
-    gateway.logged_where("the changed cookie", |event| event["cookie"] == "sid").await;
+    let first = gateway.ask(&click("sessionid=a")).await;
+    assert_eq!(
+        gateway.ask(&click("sessionid=a")).await.lines("set-cookie"),
+        first.lines("set-cookie")
+    );
+    gateway.logged_where("the changed cookie", |event| event["cookie"] == "sessionid").await;
 
     let lookup = ["lookup", "k", "--route", "charges", "--scope-from", "-", "--json"];
     for (scope, expected) in [
-        ("cookie:sid: a", "completed"),
-        ("Cookie: x=1:2; sid=a", "completed"),
-        ("cookie:x: a", "the cookie sid is missing"),
+        ("cookie:sessionid: a", "completed"),
+        ("Cookie: x=1:2; sessionid=a", "completed"),
+        ("cookie:x: a", "the cookie sessionid is missing"),
     ] {
         let output = keys(&gateway, &lookup, scope).await;
         let shown = output.text + &output.error;
@@ -106,7 +112,7 @@ async fn only_the_browser_sees_its_stored_cookies_and_only_with_the_setting() {
     assert!(!gateway.log_text().contains("=marker") && !file_has_cookies(&home));
 
     reload(&gateway, &home, &config(&upstream, SCOPE).top(SECRETS).durable()).await;
-    let replay = gateway.ask(&click("sid=a")).await;
+    let replay = gateway.ask(&click("sessionid=a")).await;
     assert!(replay.headers.iter().all(|(name, _)| !name.contains("cookie")), "{replay:?}");
     assert_eq!((replay.status, upstream.count()), (302, 1));
 }
@@ -115,15 +121,16 @@ async fn only_the_browser_sees_its_stored_cookies_and_only_with_the_setting() {
 async fn a_previous_scope_replays_no_cookies_but_a_previous_secret_does() {
     let upstream = Upstream::always(answer("302 Found", COOKIES, ""));
     let before = replaying(&upstream);
-    let rules = "scope: ['cookie:new.sid'], previous_scope: ['cookie:sid'], replay_cookies: true";
+    let rules =
+        "scope: ['cookie:PHPSESSID'], previous_scope: ['cookie:sessionid'], replay_cookies: true";
     let secret = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c\nprevious_key_secret: none";
     for (after, cookies) in
         [(Config { rules: rules.into(), ..before.clone() }, 0), (before.clone().top(secret), 2)]
     {
         let (gateway, home) = Gateway::start(&before).await;
-        gateway.ask(&click("sid=a; new.sid=b")).await;
+        gateway.ask(&click("sessionid=a; PHPSESSID=b")).await;
         gateway.kill();
-        let replay = home.start(&after).await.ask(&click("sid=a; new.sid=b")).await;
+        let replay = home.start(&after).await.ask(&click("sessionid=a; PHPSESSID=b")).await;
         assert_eq!((replay.is_replay(), replay.lines("set-cookie").len()), (true, cookies));
     }
     assert_eq!(upstream.count(), 2);
@@ -133,7 +140,7 @@ async fn a_previous_scope_replays_no_cookies_but_a_previous_secret_does() {
 async fn cookies_are_not_stored_if_encryption_ends_while_their_request_runs() {
     let upstream = Upstream::always([vec![Step::Wait], answer("302 Found", COOKIES, "")].concat());
     let (gateway, home) = Gateway::start(&replaying(&upstream)).await;
-    let mut client = gateway.send(&click("sid=a")).await;
+    let mut client = gateway.send(&click("sessionid=a")).await;
     upstream.received(1).await;
     reload(&gateway, &home, &config(&upstream, SCOPE).durable()).await;
     upstream.go();
@@ -147,10 +154,18 @@ async fn settings_that_could_leak_cookies_are_refused_with_the_remedy() {
     for (rules, top, remedy) in [
         (SCOPE, "", "begin `answer_secrets`"),
         (SCOPE, &SECRETS.replace('[', "[none, "), "begin `answer_secrets`"),
-        ("scope: [Cookie, 'optional:cookie:sid']", SECRETS, "without `optional:`"),
-        ("scope: ['cookie:sid'], scope_missing: anonymous", SECRETS, "`scope_missing: reject`"),
-        ("scope: ['cookie:sid'], drop_headers: [Set-Cookie]", SECRETS, "leave one of them out"),
-        ("scope: ['cookie:sid=1']", SECRETS, "without a value"),
+        ("scope: [Cookie, 'optional:cookie:sessionid']", SECRETS, "without `optional:`"),
+        (
+            "scope: ['cookie:sessionid'], scope_missing: anonymous",
+            SECRETS,
+            "`scope_missing: reject`",
+        ),
+        (
+            "scope: ['cookie:sessionid'], drop_headers: [Set-Cookie]",
+            SECRETS,
+            "leave one of them out",
+        ),
+        ("scope: ['cookie:sessionid=1']", SECRETS, "without a value"),
     ] {
         let wrong = config(&upstream, rules).rules("replay_cookies: true").top(top);
         let (_, error) = Home::new().fail(&wrong).await;
@@ -162,7 +177,7 @@ async fn settings_that_could_leak_cookies_are_refused_with_the_remedy() {
 async fn only_a_request_that_prefers_html_gets_a_page() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&config(&upstream, SCOPE).errors("html")).await;
-    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sid"]).memory();
+    let layer = IdempotencyLayer::builder("shop").scope(["cookie:sessionid"]).memory();
     let layer = layer.set("errors", "html").build().await.unwrap();
     for server in [gateway.address, Service::default().with_axum(&layer).await] {
         for (accept, is_page) in [
@@ -183,7 +198,7 @@ async fn only_a_request_that_prefers_html_gets_a_page() {
                 "{accept}"
             );
         }
-        let paid = ask(server, &click("sid=a").header("Accept", "text/html")).await;
+        let paid = ask(server, &click("sessionid=a").header("Accept", "text/html")).await;
         assert!(paid.status < 300 && !paid.body.starts_with(b"<!doc"));
     }
     let marked = post("k").header("Accept", "text/html").header("X-Request-Id", "<b>&");
@@ -197,7 +212,7 @@ async fn a_refused_spelling_of_the_path_gets_a_page_too() {
     let api = "name: api, match: { path: /pay }, idempotency: { scope: [X-Api-Key] }";
     let (gateway, home) = Gateway::start(&config(&upstream, SCOPE).errors("html").route(api)).await;
     let is_page = async |path: &str| {
-        let error = gateway.ask(&click("sid=a").to(path).header("Accept", "text/html")).await;
+        let error = gateway.ask(&click("sessionid=a").to(path).header("Accept", "text/html")).await;
         assert!(matches!(error.status, 400 | 404), "{path}");
         error.body.starts_with(b"<!doc")
     };
@@ -211,7 +226,7 @@ async fn a_refused_spelling_of_the_path_gets_a_page_too() {
     assert!(is_page("/v1/charges;jsessionid=7F3A").await && !is_page("/elsewhere").await);
 
     let (shop, _home) = Gateway::start(&config(&upstream, SCOPE).errors("html")).await;
-    let dotted = click("sid=a").to("/v1/x/..;/charges").header("Accept", "text/html");
+    let dotted = click("sessionid=a").to("/v1/x/..;/charges").header("Accept", "text/html");
     assert!(shop.ask(&dotted).await.body.starts_with(b"<!doc"));
     assert_eq!(upstream.count(), 0);
 }
@@ -219,7 +234,8 @@ async fn a_refused_spelling_of_the_path_gets_a_page_too() {
 #[tokio::test]
 async fn the_id_that_a_cookie_makes_never_changes() {
     let upstream = Upstream::start();
-    let config = config(&upstream, SCOPE).rules("namespace: c");
+    let config =
+        config(&upstream, "scope: ['cookie:sid'], namespace: c").allow("scope-authorization");
     let config = config.top("key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c");
     let (gateway, _home) = Gateway::start(&config).await;
     gateway.ask(&post("2").header("Cookie", "sid=a")).await;

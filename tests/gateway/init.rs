@@ -56,7 +56,7 @@ fn shop() -> Upstream {
 #[tokio::test]
 async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
     let upstream = Upstream::start();
-    let flags = "order --path /pay --method PUT --order /id --caller X-Secret \
+    let flags = "order --path /pay --method PUT --order /id --caller X-Secret-Key \
                  --decline /state=declined,400";
     let (gateway, _home) = start(flags, &upstream).await;
     for (order, (first, runs)) in [
@@ -73,7 +73,7 @@ async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
     {
         let pay = |card: u8| {
             let body = format!(r#"{{"id":{order},"card":{card}}}"#);
-            Request::new("PUT", "/pay").header("X-Secret", "1").body(body)
+            Request::new("PUT", "/pay").header("X-Secret-Key", "1").body(body)
         };
         let before = upstream.count();
         upstream.now(move |_| first.clone());
@@ -91,10 +91,10 @@ async fn an_order_is_paid_again_only_after_a_decline_or_invalid_input() {
 async fn an_order_is_paid_once_in_all_versions_of_its_path_and_blocks_no_invoice() {
     let upstream = Upstream::start();
     let flags =
-        "order --path /v1/pay --path /v2/pay --path /v2/invoices/pay --order /id --caller X-Auth";
+        "order --path /v1/pay --path /v2/pay --path /v2/invoices/pay --order /id --caller X-Apikey";
     let (gateway, _home) = start(flags, &upstream).await;
     for (path, runs) in [("/v1/pay", 1), ("/v2/pay", 1), ("/v2/invoices/pay", 2)] {
-        gateway.ask(&Request::new("POST", path).header("X-Auth", "1").body(r#"{"id":7}"#)).await;
+        gateway.ask(&Request::new("POST", path).header("X-Apikey", "1").body(r#"{"id":7}"#)).await;
         assert_eq!(upstream.count(), runs, "{path}");
     }
 }

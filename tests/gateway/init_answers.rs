@@ -10,7 +10,7 @@ use oncegate_testing::{Home, Request, Upstream, answer};
 
 use crate::init::start;
 
-const ORDER: &str = "--recipe order --upstream http://127.0.0.1:9000 --caller X-Auth";
+const ORDER: &str = "--recipe order --upstream http://127.0.0.1:9000 --caller X-Apikey";
 
 fn shell(home: &Home, script: &str) -> Output {
     let mut shell = Command::new("bash");
@@ -51,7 +51,7 @@ fn converse(home: &Home, flags: &str, talk: &[(&str, &str)]) -> (String, String)
     (rest, fs::read_to_string(home.path().join("oncegate.yaml")).unwrap())
 }
 
-const KEYS: &str = "--recipe keys --upstream http://api.test --path /pay --caller X-Auth";
+const KEYS: &str = "--recipe keys --upstream http://api.test --path /pay --caller X-Apikey";
 const NOT_FOUND: &str = "will find no completed, declined or resolved order";
 
 /// A person's answers for [`KEYS`].
@@ -76,7 +76,7 @@ fn only_a_dialogue_with_an_order_is_offered_to_keep_it() {
         assert_eq!(said.contains(NOT_FOUND), is_noted, "{said}");
     }
     let (said, file) =
-        with_flags("--recipe keys --path /a --caller X-Secret --order /id --amount /sum");
+        with_flags("--recipe keys --path /a --caller X-Secret-Key --order /id --amount /sum");
     assert!(said.contains(NOT_FOUND), "{said}");
     assert!(file.contains("store_key: true"), "{file}");
 }
@@ -94,7 +94,7 @@ fn keeping_orders_hides_no_stored_key_behind_a_new_secret() {
 
 #[test]
 fn a_form_without_an_order_can_show_operators_its_buyer() {
-    let flags = "--recipe form --upstream http://api.test --path /pay --caller cookie:sid";
+    let flags = "--recipe form --upstream http://api.test --path /pay --caller cookie:sessionid";
     let (said, file) = converse(&Home::new(), flags, &[("", "form:customer\n\n")]);
     assert!(said.contains("identifies the buyer. Operators will see"), "{said}");
     assert!(!said.contains("names a payer") && !said.contains("[reference-"), "{said}");
@@ -134,12 +134,15 @@ fn lines_that_wait_at_the_terminal_give_the_file_of_typed_ones() {
 #[test]
 fn init_check_and_try_warn_about_an_id_and_the_commands_work_for_a_file_with_a_dash() {
     let home = Home::new();
-    home.save("pay.http", "curl http://shop.test/orders/1234/pay -H 'X-Auth: 1' -d '{\"id\":1}'");
+    home.save("pay.http", "curl http://shop.test/orders/1234/pay -H 'X-Apikey: 1' -d '{\"id\":1}'");
     let init = format!(
         "\"$ONCEGATE\" init {ORDER} --path /orders/1234/pay --order /id --shadow --config=-x.yaml"
     );
-    let by_init = String::from_utf8(shell(&home, &init).stdout).unwrap();
-    let command = |name| by_init.lines().find(|line| line.contains(name)).unwrap();
+    let by_init = String::from_utf8(shell(&home, &init).stderr).unwrap();
+    let steps = String::from_utf8(shell(&home, &format!("{init} --allow path-id")).stdout).unwrap();
+    let file = std::fs::read_to_string(home.path().join("-x.yaml")).unwrap();
+    home.save("-x.yaml", file.replace("path-id]", "]"));
+    let command = |name| steps.lines().find(|line| line.contains(name)).unwrap();
     let check = command(" serve --config").replace(" serve ", " check ");
     let trial = check.replace(" check ", " try --request pay.http ");
     assert!(shell(&home, command(" ledger init --config")).status.success());
@@ -176,7 +179,7 @@ fn a_useless_flag_a_bad_answer_and_a_missing_one_are_named_and_leave_no_file() {
         (ORDER, "--path /pay --key-from /data.order", "--key-from: "),
         (ORDER, "--path /pay", "--order is missing"),
         (ORDER, "--order /id", "--path is missing"),
-        ("--path /pay", "--caller X-Auth", "--upstream is missing"),
+        ("--path /pay", "--caller X-Apikey", "--upstream is missing"),
     ] {
         let home = Home::new();
         let output = shell(&home, &format!("yes | \"$ONCEGATE\" init {start} {more}"));
@@ -190,16 +193,16 @@ fn a_useless_flag_a_bad_answer_and_a_missing_one_are_named_and_leave_no_file() {
 #[test]
 fn a_refusal_says_what_to_type() {
     let only_path = "without a method or a host: `/v1/pay`\n";
-    let path = "--recipe order --order /id --caller X-Auth --path";
-    let order = "--recipe order --path /pay --caller X-Auth --order";
-    let reference = "--recipe form --path /pay --caller cookie:sid --order";
+    let path = "--recipe order --order /id --caller X-Apikey --path";
+    let order = "--recipe order --path /pay --caller X-Apikey --order";
+    let reference = "--recipe form --path /pay --caller cookie:sessionid --order";
     for (flags, answer, wanted) in [
         (path, "POST /v1/pay", only_path),
         (path, "/v1/pay (post)", only_path),
         (path, "POST https://me:horse@shop.test/v1/pay HTTP/1.1", only_path),
         (path, "POST /v1/pay?step=2", "then write `/v1/pay`"),
         (path, "/my pay", "escape it"),
-        ("--caller X-Auth --path", "PUT /v1/pay", "`/v1/pay`; afterwards, make sure"),
+        ("--caller X-Apikey --path", "PUT /v1/pay", "`/v1/pay`; afterwards, make sure"),
         (order, "order_id", "`/order_id` for JSON, `form:order_id` for a form"),
         (order, "$.order.id", "`/order/id` for JSON"),
         (order, "json:order_id", "`/order_id` for JSON"),
@@ -217,12 +220,12 @@ fn a_refusal_says_what_to_type() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn a_key_that_only_names_the_payer_gets_a_note_and_the_usual_file() {
-    let order = "--recipe order --path /pay --caller X-Auth --order";
+    let order = "--recipe order --path /pay --caller X-Apikey --order";
     for (flags, is_noted) in [
         (&*format!("{order} form:customer"), true),
         (&format!("{order} /userId"), true),
         (&format!("{order} /account/id"), true),
-        ("--path /pay --caller X-Auth --key-from query:account_id", true),
+        ("--path /pay --caller X-Apikey --key-from query:account_id", true),
         ("--recipe stripe-order --order form:customer", true),
         ("--recipe stripe-order --path /v1/subscriptions --order form:customer", true),
         (&format!("{order} form:customer_order"), false),
@@ -241,7 +244,8 @@ fn a_path_of_trpc_gets_the_advice_to_send_no_batch() {
     let order = "--recipe order --order /id --allow order-scope";
     for flags in ["", "--recipe form", order, "--recipe watch"] {
         for (path, is_noted) in [("/api/trpc/order.pay", true), ("/api/order.pay", false)] {
-            let (said, file) = with_flags(&format!("{flags} --caller cookie:auth --path {path}"));
+            let (said, file) =
+                with_flags(&format!("{flags} --caller cookie:sessionid --path {path}"));
             assert_eq!(said.contains("`httpLink`"), is_noted, "{flags}: {said}");
             assert!(file.contains(path), "{said}");
         }

@@ -10,7 +10,7 @@ use crate::init::{form, start};
 fn payment(path: &str, number: u8) -> Request {
     Request::new("POST", path)
         .header("Authorization", "Bearer 1")
-        .header("X-Auth", "1")
+        .header("X-Apikey", "1")
         .header("Idempotency-Key", format!("key-{number}"))
         .header("PayPal-Request-Id", format!("key-{number}"))
         .header("Content-Type", "application/json")
@@ -52,7 +52,7 @@ async fn assert_only_the_switch_stops_duplicates(
 
 #[tokio::test]
 async fn a_duplicate_runs_in_shadow_mode_and_is_stopped_after_the_switch() {
-    let flags = "keys --path /pay --caller X-Auth";
+    let flags = "keys --path /pay --caller X-Apikey";
     assert_only_the_switch_stops_duplicates(flags, "/pay", payment).await;
 }
 
@@ -60,9 +60,9 @@ async fn a_duplicate_runs_in_shadow_mode_and_is_stopped_after_the_switch() {
 #[ignore = "is slow: run tests/run.sh"]
 async fn each_recipe_forwards_a_duplicate_until_the_switch() {
     for (flags, path) in [
-        ("keys --path /pay --caller X-Auth --api-keeps-keys 24h", "/pay"),
-        ("keys --openapi tests/openapi/shop.yaml --base-path / --caller X-Auth", "/payments"),
-        ("order --path /pay --caller X-Auth --order /event_id", "/pay"),
+        ("keys --path /pay --caller X-Apikey --api-keeps-keys 24h", "/pay"),
+        ("keys --openapi tests/openapi/shop.yaml --base-path / --caller X-Apikey", "/payments"),
+        ("order --path /pay --caller X-Apikey --order /event_id", "/pay"),
         ("webhook --webhook unverified --path /events", "/events"),
         ("stripe", "/v1/payouts"),
         ("stripe", "/v2/core/accounts"),

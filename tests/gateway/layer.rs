@@ -163,7 +163,7 @@ async fn options_that_would_run_a_key_again_are_errors() {
         (payments(), "choose a ledger"),
         (renamed.clone(), "idempotency.scope: is missing"),
         (renamed.scope(["x-api-key"]), "another `namespace`"),
-        (stored().scope(["x-tenant-key"]), "another `scope`"),
+        (stored().scope(["x-tenant-api-key"]), "another `scope`"),
         (stored().methods(["PUT"]), "Builder::rebind"),
         (stored().set("key_secret", "correct-horse"), "`key_secret` has changed"),
         (stored().set("key_secret", "correct horse"), "contains a space"),
@@ -190,7 +190,7 @@ async fn options_that_would_run_a_key_again_are_errors() {
         assert!(error.contains(reason), "{reason}: {error}");
         assert!(!error.contains("horse") && !shown.contains("horse"));
     }
-    let changed = stored().scope(["x-tenant-key"]);
+    let changed = stored().scope(["x-tenant-api-key"]);
     changed.rebind().await.unwrap();
     tokio::spawn(changed.build()).await.unwrap().unwrap();
 }

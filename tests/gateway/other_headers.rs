@@ -112,7 +112,7 @@ async fn a_route_for_browsers_that_has_not_chosen_gets_a_note_and_passes() {
         ("", "{ window: 1h }", false),
     ] {
         home.write(&Config::to(upstream.address).route(&format!(
-            "name: form, match: {{ path: /form }}, {errors} idempotency: {{ scope: ['cookie:sid'], \
+            "name: form, match: {{ path: /form }}, {errors} idempotency: {{ scope: ['cookie:sessionid'], \
              namespace: form, keyless: {keyless} }}"
         )));
         let output = run(&["check", "--config", home.file().to_str().unwrap()]).await;

@@ -139,7 +139,7 @@ routes:
     match: {{ path: /pay }}
     upstream: api
     errors: {errors}
-    idempotency: {{ scope: [X-Key], {outcome}, fingerprint: {{ {fingerprint} }} }}"
+    idempotency: {{ scope: [X-Api-Key], {outcome}, fingerprint: {{ {fingerprint} }} }}"
         );
         home.save("oncegate.yaml", text);
         let checked = run(&["check", "--config", home.file().to_str().unwrap()]).await;

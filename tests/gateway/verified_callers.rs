@@ -61,14 +61,18 @@ impl Issuer {
         verified(api, "'claim:sub', 'optional:claim:org'", &jwt)
     }
 
-    pub(crate) fn pay(&self, issuer: &str, mut claims: Value) -> Request {
+    pub(crate) fn pay(&self, issuer: &str, claims: Value) -> Request {
+        post("k").header("Authorization", format!("Bearer {}", self.token(issuer, claims)))
+    }
+
+    pub(crate) fn token(&self, issuer: &str, mut claims: Value) -> String {
         claims["iss"] = issuer.into();
         claims["aud"] = "api".into();
         claims["exp"] = (unix_time() + 3600).into();
         let parts = [json!({ "alg": "EdDSA", "kid": "1" }), claims];
         let signed = parts.map(|part| BASE64.encode(part.to_string())).join(".");
         let signature = BASE64.encode(self.key.sign(signed.as_bytes()));
-        post("k").header("Authorization", format!("Bearer {signed}.{signature}"))
+        format!("{signed}.{signature}")
     }
 }
 

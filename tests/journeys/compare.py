@@ -42,6 +42,8 @@ class Site:
         self.name, self.framework = name, FRAMEWORKS[name]
         self.unchanged, self.changed = (self.start(backend, it) for it in ("no", "yes"))
         caller = f"--caller cookie:{self.framework.cookie}"
+        if self.framework.cookie == Framework.cookie:
+            caller += " --allow scope-authorization"
         self.form = f"--recipe form --path /checkout {caller}"
         order = f"--recipe order --path /orders/{{order}}/pay --order path:order {caller}"
         order += " --allow order-scope"

@@ -40,7 +40,7 @@ async fn two_services_create_one_ledger_and_run_a_key_once(kind: Kind) {
     let retry = ask(service.with_axum(&restarted).await, &request).await;
     assert!(retry.is_replay());
     assert_eq!((retry.body, service.count()), (first.body, 1));
-    let error = builder.scope(["x-tenant-key"]).build().await.unwrap_err().to_string();
+    let error = builder.scope(["x-tenant-api-key"]).build().await.unwrap_err().to_string();
     assert!(error.contains("another `scope`"), "{error}");
     service.settles_unknown_keys(&restarted).await;
     restarted.shutdown().await.unwrap();

@@ -27,7 +27,7 @@ async fn a_key_runs_once_in_two_services_that_agree_on_their_rules() {
     let request = post("k");
     let (one, other) = tokio::join!(ask(axum, &request), ask(hyper, &request));
     assert_eq!((one.status, other.status, service.count()), (200, 200, 1));
-    let error = builder.scope(["x-tenant-key"]).build().await.unwrap_err().to_string();
+    let error = builder.scope(["x-tenant-api-key"]).build().await.unwrap_err().to_string();
     assert!(error.contains("another `scope`"), "{error}");
 
     soon("the old layer refuses what only the new one protects", async {

@@ -156,7 +156,7 @@ fn risky_settings_get_their_warnings() {
         let warnings = setup.warnings.iter().filter(|it| it.field().starts_with("ledger"));
         let names = warnings.filter_map(|it| it.text().rsplit_once('[')?.1.strip_suffix(']'));
         let dangers = setup.dangers.iter().filter(|it| it.error.field().starts_with("ledger"));
-        let names = names.chain(dangers.map(|it| &*it.name));
+        let names = names.chain(dangers.map(|it| &*it.usual().line));
         assert_eq!(names.collect::<Vec<_>>().join(" "), expected, "{kind}: {fields}");
     }
 }

@@ -13,7 +13,7 @@ mod verifiers;
 use std::{collections::HashSet, time::Duration};
 
 use oncegate_core::settings::{
-    Danger, Invisible, Name, Shape, Warning, Warnings, is_local, source::Source, tree::Node,
+    Findings, Invisible, Name, Shape, Warnings, is_local, source::Source, tree::Node,
 };
 use oncegate_tower::{common::LedgerKind, message::headers::TrustedProxies};
 
@@ -35,7 +35,7 @@ pub(super) fn of(
     tree: &Node,
     source: &Source,
     ssl_mode: Option<&str>,
-) -> (Vec<Warning>, Vec<Danger>, Vec<Invisible>) {
+) -> (Findings, Vec<Invisible>) {
     let mut warnings = Warnings::new(tree, source);
     let invisible = warnings.invisible(&Shape::Section(fields::FILE));
     warnings.bare_references(&Shape::Section(fields::FILE));
@@ -48,8 +48,7 @@ pub(super) fn of(
     routes::routes(&mut warnings, config);
     providers::providers(&mut warnings, config);
     verifiers::verifiers(&mut warnings, config);
-    let (warnings, dangers) = warnings.finish();
-    (warnings, dangers, invisible)
+    (warnings.finish(), invisible)
 }
 
 /// What `check` prints as notes.

@@ -21,6 +21,8 @@ struct Others<'a> {
     /// Some of the keyed routes that each route bypasses.
     bypasses: Vec<Vec<usize>>,
     namespaces: HashMap<&'a str, Sharers<'a>>,
+    /// How `allow` names each path of each upstream.
+    paths: HashMap<(usize, &'a str), String>,
 }
 
 /// The first route of a namespace, and the first that differs from it, each with its index.
@@ -31,7 +33,8 @@ pub(super) fn routes(warnings: &mut Warnings<'_>, config: &Config) {
     for (route, keyed) in config.detours() {
         bypasses[route].push(keyed);
     }
-    let mut others = Others { matches, bypasses, namespaces: HashMap::new() };
+    let mut others =
+        Others { matches, bypasses, namespaces: HashMap::new(), paths: HashMap::new() };
     for (number, route) in config.routes.iter().enumerate() {
         about_route(warnings, config, &mut others, number, route);
     }
@@ -82,16 +85,22 @@ fn about_route<'a>(
                 text,
             );
         }
+        let mut refuse = |name, text: &str| {
+            let own = || path_subject(route, at);
+            let subject = others.paths.entry((route.upstream, path.text())).or_insert_with(own);
+            let item = ["routes", index, "match", route.matching.path_field(), &at.to_string()];
+            warnings.refuse_subject(name, subject, item_or_field(warnings, &item), text);
+        };
         // The address of a webhook often has a random part that never changes.
         if rules.is_some_and(|it| it.webhook().is_none())
             && let Some(text) = path_id::warning(path)
         {
-            about_path(warnings, Name::PathId, (index, route.matching.path_field(), at), &text);
+            refuse(Name::PathId, &text);
         }
         if path_pattern::is_pattern(&path.filled("1")) {
             let text =
                 if path.is_prefix() { path_pattern::ADVICE } else { path_pattern::IN_TEMPLATE };
-            about_path(warnings, Name::PathPattern, (index, route.matching.path_field(), at), text);
+            refuse(Name::PathPattern, text);
         }
     }
     let section = &["routes", index, "idempotency"];
@@ -126,7 +135,7 @@ fn unreachable(warnings: &mut Warnings<'_>, matches: &MatchIndex, number: usize)
     }
 }
 
-/// Warns about a route's only path, or about an item of its list. Refuses it for a dangerous `name`.
+/// Warns about a route's only path, or about an item of its list.
 fn about_path(
     warnings: &mut Warnings<'_>,
     name: Name,
@@ -134,11 +143,20 @@ fn about_path(
     text: &str,
 ) {
     let item = ["routes", index, "match", field, &at.to_string()];
-    let path = if warnings.has(&item) { &item[..] } else { &item[..4] };
-    if name.statement().is_some() {
-        warnings.refuse(name, path, text);
-    } else {
-        warnings.warn(name, path, text);
+    warnings.warn(name, item_or_field(warnings, &item), text);
+}
+
+/// A route with one path needs no list.
+fn item_or_field<'p>(warnings: &Warnings<'_>, item: &'p [&'p str; 5]) -> &'p [&'p str] {
+    if warnings.has(item) { item } else { &item[..4] }
+}
+
+/// Names a path by its route and its place there. A line of `allow` has only one slash, and the path may come
+/// from the environment.
+fn path_subject(route: &Route, at: usize) -> String {
+    match route.matching.paths.len() {
+        1 => route.name.clone(),
+        _ => format!("{}:{}", route.name, at + 1),
     }
 }
 

@@ -12,7 +12,7 @@ use oncegate_core::{
 use oncegate_tower::idempotency::Mode;
 
 use super::{
-    allow::Merged,
+    allow::{Allowed, Merged},
     edit::Edit,
     mode,
     names::{self, Reused, free},
@@ -125,11 +125,12 @@ impl<'a> Existing<'a> {
         self.setup.upstreams.iter().any(|old| !new.iter().any(|new| can_stand_for(old, new)))
     }
 
-    /// The new routes only match a `host`.
+    /// The new routes only match a `host`. `allowed` has the user's lines for them.
     /// If `is_shadow`, they are watched, and the notes also cover the time after the switch.
     pub(crate) fn addition(
         &self,
         mut recipe: Recipe,
+        allowed: &[Allowed],
         site: FirstSite<'_>,
         reused: Reused<'_>,
         host: Option<&str>,
@@ -181,27 +182,29 @@ impl<'a> Existing<'a> {
                 edits.extend(Edit::replace(&self.text, &self.tree, entry, &drain));
             }
         }
-        let edits_for = |recipe: &Recipe, allow: Option<&Merged>| -> Result<Vec<Edit>, String> {
+        let edits_for = |recipe: &Recipe, allow: &Merged| -> Result<Vec<Edit>, String> {
             let mut all = edits.clone();
             let more = self.edits(recipe, index, upstream.is_none(), top.clone(), allow);
             all.extend(more.ok_or(UNUSUAL)?);
             all.sort_by_key(|edit| Reverse(edit.place));
             Ok(all)
         };
-        let unstated = self.edited(&edits_for(&recipe, None)?, &addition.secrets)?;
-        let new_upstream = &unstated.upstream_of(unstated.routes.get(index).ok_or(UNUSUAL)?).name;
-        let allow = Merged::of(self.allowed(), &recipe.allowed(), &unstated, new_upstream);
-        let mut edits = edits_for(&recipe, Some(&allow))?;
+        let mut allow = Merged::new(self.allowed(), allowed);
+        let protected = Recipe::new(mode::protected(&recipe.text));
+        let unstated = self.edited(&edits_for(&protected, &allow)?, &addition.secrets)?;
+        let dangers = allow.complete([&self.setup, &unstated], &recipe.allowed(), allowed);
+        let mut edits = edits_for(&recipe, &allow)?;
         let edited = self.edited(&edits, &addition.secrets)?;
         if is_shadow {
-            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)), Some(&allow))?;
+            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)), &allow)?;
             self.check_modes(&self.edited(&edits, &addition.secrets)?)?;
         }
-        addition.findings.dangers = allow.dangers;
+        let mut warnings = Vec::new();
         for warning in self.new_warnings(&edited) {
             addition.notes.extend(["warning: ", warning.field(), ": ", warning.text(), "\n"]);
-            addition.findings.warnings.extend(warning.name().map(str::to_owned));
+            warnings.extend(warning.name().map(str::to_owned));
         }
+        addition.findings = Findings::new(dangers, warnings);
         let is_new = |new: &Route| self.setup.routes.iter().all(|old| old.name != new.name);
         addition.refused = edited.note_refused(is_new);
         addition.edits = edits.iter().map(ToString::to_string).collect();
@@ -242,7 +245,7 @@ impl<'a> Existing<'a> {
         index: usize,
         needs_upstream: bool,
         mut top: String,
-        allow: Option<&Merged>,
+        Merged { all, added }: &Merged,
     ) -> Option<Vec<Edit>> {
         let before = |section: &str, index: usize, lines: &str| {
             Edit::before(&self.text, &self.entry(section)?.value, index, lines)
@@ -257,7 +260,7 @@ impl<'a> Existing<'a> {
         } else if !verifiers.is_empty() {
             top.extend(["verifiers:\n", &indented(&verifiers, 2)]);
         }
-        if let Some(Merged { all, added, .. }) = allow.filter(|it| !it.added.is_empty()) {
+        if !added.is_empty() {
             let all = format!("[{}]", all.join(", "));
             match self.entry("allow") {
                 None => top.extend(["allow: ", &all, "\n"]),

@@ -17,6 +17,11 @@ pub(crate) fn switched(text: &str) -> String {
     with_mode(text, "protect")
 }
 
+/// Returns the `text` of a recipe that only watches as it would be after a switch. Any other stays as it is.
+pub(crate) fn protected(text: &str) -> String {
+    text.replace("\n      mode: watch\n", "\n      mode: protect\n")
+}
+
 /// A route that merges an anchor also gets a line of its own, so that each route shows its mode.
 fn with_mode(text: &str, mode: &str) -> String {
     let (mut changed, mut comment) = (String::new(), Some(COMMENT));

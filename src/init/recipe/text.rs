@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     config::Setup,
-    init::{consent, error::InitError},
+    init::{cure, error::InitError},
 };
 
 /// The text of a recipe. A setting is found by its name at the start of a line.
@@ -343,9 +343,8 @@ impl Recipe {
         match self.load(environment) {
             Ok(loaded) => {
                 let found = loaded.warnings.iter().find(|it| mistakes.contains(&it.name()));
-                let danger = loaded.dangers.iter().find(|it| it.kind == Name::PathPattern);
-                let text =
-                    danger.map(consent::explain).or_else(|| Some(found?.text().to_owned()))?;
+                let danger = loaded.dangers.iter().find(|it| it.usual().name == Name::PathPattern);
+                let text = danger.map(cure::explain).or_else(|| Some(found?.text().to_owned()))?;
                 self.without_last_sign().map_or(Some(text), |it| it.mistake(environment))
             }
             Err(errors) => errors.first().map(|error| error.text().to_owned()),

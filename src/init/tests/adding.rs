@@ -27,7 +27,7 @@ routes:
     match: { path: /events }
     upstream: stripe
     idempotency: { verifier: stripe, namespace: stripe }
-- { name: stripe, match: { path: /old }, upstream: api, idempotency: { scope: [X-Auth], namespace: pay } }
+- { name: stripe, match: { path: /old }, upstream: api, idempotency: { scope: [X-Apikey], namespace: pay } }
 - { name: rest, match: { path_prefix: / }, upstream: api }";
 
 pub(super) const JSON: &str = r#"{"allow": ["ledger-memory", "ledger-embedded"], "listen": {"address": "127.0.0.1:1"},
@@ -107,7 +107,7 @@ fn a_file_can_grow_from_watching_to_keys_to_a_provider_and_its_webhook() {
     let file = folder.path().join("old.yaml");
     talk(&file, &format!("--recipe watch {KEYS}"), &[]).1.unwrap();
     for (recipe, wanted) in [
-        ("keys --path /v1/charges --caller X-Auth", "delete the route `charges`"),
+        ("keys --path /v1/charges --caller X-Apikey", "delete the route `charges`"),
         ("stripe", " reload\n"),
         ("webhook --webhook stripe --path /hooks", "start it with the new variable"),
     ] {
@@ -159,8 +159,12 @@ fn a_provider_raises_a_drain_that_is_too_short_and_shortens_none() {
 #[test]
 fn a_recipe_that_would_take_protected_requests_is_refused() {
     for (old, new, wanted) in [
-        (KEYS, "order --path /v1/charges/{id} --caller X-Auth --order path:id", "already protects"),
-        (KEYS, "watch --path /v1/charges --caller X-Auth", "already protects"),
+        (
+            KEYS,
+            "order --path /v1/charges/{id} --caller X-Apikey --order path:id",
+            "already protects",
+        ),
+        (KEYS, "watch --path /v1/charges --caller X-Apikey", "already protects"),
         (
             "--recipe stripe --upstream http://127.0.0.1:9000",
             "stripe-order --upstream http://127.0.0.1:9000",
@@ -193,8 +197,7 @@ fn only_a_choice_from_the_menu_goes_on_with_a_file_that_exists() {
 
 #[test]
 fn a_new_route_keeps_names_if_the_other_routes_do_and_nobody_says_no() {
-    let always =
-        "--recipe order --upstream http://127.0.0.1:9000 --path /pay --caller X-Secret --order /id";
+    let always = "--recipe order --upstream http://127.0.0.1:9000 --path /pay --caller X-Secret-Key --order /id";
     for (old, recipe, typed, wanted) in [
         (always, "keys", &[][..], "always"),
         (always, "watch", &[], "always"),
@@ -205,7 +208,7 @@ fn a_new_route_keeps_names_if_the_other_routes_do_and_nobody_says_no() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         talk(&file, old, &[]).1.unwrap();
-        let flags = format!("--recipe {recipe} --path /back --caller X-Secret --order /id");
+        let flags = format!("--recipe {recipe} --path /back --caller X-Secret-Key --order /id");
         let printed = talk(&file, &flags, typed).1.unwrap();
         assert!(printed.contains(&format!("      store_key: {wanted} ")), "{printed}");
         assert_eq!(printed.contains("will find no completed"), wanted == "true", "{printed}");
@@ -228,13 +231,14 @@ fn a_retired_route_only_decides_about_names_if_each_route_is_retired() {
         let routes = ["a", "b"].into_iter().zip(old).map(|(name, rules)| {
             format!(
                 "  - {{ name: {name}, match: {{ path: /{name} }}, upstream: api, \
-                 idempotency: {{ scope: [X-Auth], {rules} }} }}\n"
+                 idempotency: {{ scope: [X-Apikey], {rules} }} }}\n"
             )
         });
         let (top, _) = text.split_once("routes:\n").unwrap();
         fs::write(&file, format!("{top}routes:\n{}", routes.collect::<Vec<_>>().concat())).unwrap();
 
-        let printed = talk(&file, "--recipe keys --path /new --caller X-Secret", &[]).1.unwrap();
+        let printed =
+            talk(&file, "--recipe keys --path /new --caller X-Secret-Key", &[]).1.unwrap();
 
         assert!(printed.contains(&format!("      store_key: {wanted} ")), "{old:?}: {printed}");
     }

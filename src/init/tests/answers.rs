@@ -8,8 +8,8 @@ use super::{Command, FOLDER, run};
 use crate::init::{caller, unpaid::Unpaid};
 
 pub(super) const ORDER: &str =
-    "--recipe order --path /pay --method POST --order /id --caller X-Auth";
-const SHOP: &str = "--recipe order --path /pay --order form:id --caller cookie:sid";
+    "--recipe order --path /pay --method POST --order /id --caller X-Apikey";
+const SHOP: &str = "--recipe order --path /pay --order form:id --caller cookie:connect.sid";
 
 /// Returns the questions, then the output or the error, and then the file. Only an error leaves lines unread.
 pub(super) fn talk(flags: &str, lines: &[&str], is_piped: bool) -> String {
@@ -101,16 +101,16 @@ fn a_decline_that_could_never_match_or_could_pay_twice_is_refused() {
 #[test]
 fn a_caller_is_understood_or_refused_without_its_credential() {
     for (answer, wanted) in [
-        ("'X-Auth', \"X-Shop\"", Some("X-Auth, X-Shop")),
-        ("X-Auth:", Some("X-Auth")),
-        ("header:X-Auth", Some("X-Auth")),
+        ("'X-Apikey', \"X-Shop\"", Some("X-Apikey, X-Shop")),
+        ("X-Apikey:", Some("X-Apikey")),
+        ("header:X-Apikey", Some("X-Apikey")),
         ("-H 'Authorization: Bearer horse'", Some("Authorization")),
-        ("Cookie: sid=horse", Some("cookie:sid")),
-        ("optional:cookie:'sid'", Some("optional:cookie:sid")),
+        ("Cookie: connect.sid=horse", Some("cookie:connect.sid")),
+        ("optional:cookie:'sid'", Some("optional:cookie:connect.sid")),
         ("Cookie: a=horse; b=2", None),
         ("Bearer horse", None),
-        ("X-Auth=horse", None),
-        ("X-Auth, None", None),
+        ("X-Apikey=horse", None),
+        ("X-Apikey, None", None),
         ("n/a", None),
         ("no", None),
         ("PHPSESSID", None),
@@ -141,13 +141,13 @@ fn the_caller_none_is_no_header_in_any_recipe() {
 
 #[test]
 fn a_typed_id_gets_a_proposal_and_any_other_a_question() {
-    let flags = "--recipe order --method POST --caller X-Auth --decline 402";
+    let flags = "--recipe order --method POST --caller X-Apikey --decline 402";
     let text = typed(flags, &["/orders/ORD-1234/pay", "", ""]);
     assert_has(&text, &["Protect /orders/{order}/pay instead?", r#"from: "path:order""#]);
     assert!(!text.contains("path-id"), "{text}");
     for text in [
         typed(flags, &["/orders/1234/pay", "No", "/id", "", "", "", "", "yes"]),
-        typed("--path /orders/1234/pay --caller X-Auth", &["yes"]),
+        typed("--path /orders/1234/pay --caller X-Apikey", &["yes"]),
     ] {
         assert_has(&text, &["path-id", "write `{order}` in its place"]);
         assert_has(file_of(&text), &["/orders/1234/pay"]);
@@ -157,7 +157,7 @@ fn a_typed_id_gets_a_proposal_and_any_other_a_question() {
 
 #[test]
 fn each_other_placeholder_is_asked_about_or_noted() {
-    let flags = "--recipe order --path /{lang}/shops/{shop}/orders/{order}/pay --method POST --caller X-Auth";
+    let flags = "--recipe order --path /{lang}/shops/{shop}/orders/{order}/pay --method POST --caller X-Apikey";
     let text = typed(flags, &["path:{order}", "", "no", "Yes"]);
     assert_has(&text, &["write `yes` or `no`", r#"from: ["path:order", "path:shop"]"#]);
     assert!(!text.contains("is not a part of the key"), "{text}");
@@ -167,7 +167,7 @@ fn each_other_placeholder_is_asked_about_or_noted() {
 
 #[test]
 fn a_field_with_dots_is_refused() {
-    let flags = "--recipe order --path /pay --method POST --caller X-Auth";
+    let flags = "--recipe order --path /pay --method POST --caller X-Apikey";
     let text = typed(flags, &["/order.id", "'/order/id'"]);
     assert_has(&text, &["for that, write `/order/id`", "from: /order/id,"]);
     let text = typed(&format!("{flags} --order /a[0].id"), &[]);
@@ -182,7 +182,7 @@ fn a_person_gets_one_question_about_responses_and_nothing_suggests_422() {
     for text in [
         text,
         typed(SHOP, &["", "", "", ""]),
-        typed("--path /a --caller X-Secret --key-from /id", &[]),
+        typed("--path /a --caller X-Secret-Key --key-from /id", &[]),
     ] {
         assert!(["422", "html yes"].iter().all(|it| !text.contains(it)), "{text}");
     }
@@ -195,9 +195,9 @@ fn lines_that_wait_get_the_questions_and_the_file_of_typed_ones() {
     for (flags, lines, wanted) in [
         (ORDER, &["400,402", "/sum", "/up"][..], "health: { path: /up }"),
         (SHOP, &["", "form", "form:sum"], "keyless:"),
-        ("--recipe keys --path /pay", &["", "X-Auth", "/id", "", "", ""], "key_secret:"),
-        ("--path /pay", &["", "X-Auth", "keys", "24h", "yes"], r#""500": unknown"#),
-        ("--path /pay", &["", "X-Auth", "", "", "etcd", "127.0.0.1:1", "yes"], "operators:"),
+        ("--recipe keys --path /pay", &["", "X-Apikey", "/id", "", "", ""], "key_secret:"),
+        ("--path /pay", &["", "X-Apikey", "keys", "24h", "yes"], r#""500": unknown"#),
+        ("--path /pay", &["", "X-Apikey", "", "", "etcd", "127.0.0.1:1", "yes"], "operators:"),
     ] {
         let [waiting, typed] = [true, false].map(|is_piped| {
             let text = talk(flags, lines, is_piped);
@@ -212,7 +212,7 @@ fn lines_that_wait_get_the_questions_and_the_file_of_typed_ones() {
 fn the_order_of_a_form_offers_the_header_or_the_recipe_form() {
     let text = typed(SHOP, &["", "yes", "Form", "form:sum"]);
     assert_has(&text, &["will block unpaid orders", "write `header` or `form`", "type=\"hidden\""]);
-    let flags = "--recipe form --path /pay --method POST --caller cookie:sid --order form:id --amount form:sum";
+    let flags = "--recipe form --path /pay --method POST --caller cookie:connect.sid --order form:id --amount form:sum";
     assert_eq!(file_of(&text), file_of(&typed(flags, &[])));
     let shop = &format!("{SHOP} --allow order-scope");
     let text = typed(shop, &["", "header"]);
@@ -229,7 +229,7 @@ fn the_order_of_a_form_offers_the_header_or_the_recipe_form() {
 
 #[test]
 fn an_address_with_a_query_is_to_be_sent_alone_to_the_gateway() {
-    for flags in ["--recipe form", "--recipe order", "--recipe watch", "--caller X-Auth"] {
+    for flags in ["--recipe form", "--recipe order", "--recipe watch", "--caller X-Apikey"] {
         for address in ["/?wc-ajax=checkout", "https://shop.test/?wc-ajax=checkout"] {
             let text = typed(&format!("{flags} --path {address}"), &[]);
             assert_has(&text, &["--path: ", "send only this address", "and then write `/`"]);

@@ -46,7 +46,7 @@ fn a_dangerous_file_is_refused_with_its_cure_until_the_flags_name_each_error() {
         assert_has(&talk(&file, &flags, &[]).1.unwrap_err(), &[cure]);
         for (given, name) in names.iter().enumerate() {
             let error = talk(&file, &flags, &[]).1.unwrap_err();
-            assert_eq!(error.matches("`--allow ").count(), names.len() - given, "{error}");
+            assert_eq!(error.split("\n\n").skip(1).count(), names.len() - given, "{error}");
             assert_has(&error, &[&format!("`--allow {name}`")]);
             assert_eq!(names_in(folder.path()), [""; 0]);
             flags = format!("{flags} --allow {name}");
@@ -129,17 +129,102 @@ fn an_api_key_or_a_verified_token_needs_no_statement_for_production() {
 }
 
 #[test]
-fn shadow_mode_only_warns_about_its_routes_but_still_needs_a_closed_store() {
+fn shadow_mode_refuses_the_same_callers_as_protection() {
+    for start in ["--recipe keys --shadow", "--recipe watch"] {
+        let folder = tempfile::tempdir().unwrap();
+        let (new, old) = (folder.path().join("new.yaml"), folder.path().join("old.yaml"));
+        talk(&old, &format!("{API} --path /old --caller X-Api-Key"), &[]).1.unwrap();
+        let flags = format!("{API} {start} --path /pay --caller Authorization");
+        let stated = format!("{flags} --allow scope-authorization");
+        for file in [&new, &old] {
+            let error = talk(file, &flags, &[]).1.unwrap_err();
+            assert_has(&error, &["--issuer URL", "`--allow scope-authorization`"]);
+        }
+
+        talk(&new, &stated, &[]).1.unwrap();
+        follow(&old, &talk(&old, &stated, &[]).1.unwrap());
+
+        for file in [&new, &old] {
+            assert_eq!(load(file).warnings, [], "{start}");
+        }
+    }
+}
+
+#[test]
+fn an_unknown_name_gets_both_statements_and_the_file_says_which_was_made() {
+    for (typed, name, fact) in [
+        (&["yes"][..], "scope-forgeable", "your proxy sets"),
+        (&["no", "yes"], "scope-authorization", "a secret that never changes"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let (asked, flagged) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
+        let flags = format!("{API} --path /pay --caller Private-Merchant-Id");
+        assert_has(
+            &talk(&asked, &flags, &[]).1.unwrap_err(),
+            &[fact, &format!("`--allow {name}`")],
+        );
+
+        talk(&asked, &flags, typed).1.unwrap();
+        talk(&flagged, &format!("{flags} --allow {name}"), &[]).1.unwrap();
+
+        for file in [asked, flagged] {
+            assert_has(&fs::read_to_string(&file).unwrap(), &[fact]);
+            assert_has(&allow_line(&file), &[name]);
+        }
+    }
+}
+
+#[test]
+fn each_of_several_subjects_needs_the_flag_that_its_error_prints() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("new.yaml");
-    let flags = format!("{API} {TOKENS} --shadow");
-    let error = talk(&file, &format!("{flags} --ledger etcd --store a:1"), &[]).1.unwrap_err();
-    assert!(error.contains("ledger-auth") && !error.contains("scope-authorization"), "{error}");
+    let flags = format!("{API} --path /shops/1234/pay --path /orders/5678/buy --caller X-Api-Key");
+    let error = talk(&file, &format!("{flags} --allow path-id"), &[]).1.unwrap_err();
+    let printed: Vec<_> = error.split('`').filter(|it| it.starts_with("--allow ")).collect();
+    assert_eq!(printed, ["--allow path-id/api:pay", "--allow path-id/api:buy"]);
 
-    let printed = talk(&file, &flags, &[]).1.unwrap();
+    talk(&file, &format!("{flags} {}", printed.join(" ")), &[]).1.unwrap();
 
-    assert_has(&printed, &["warning: the switch to protection will be refused", "--issuer URL"]);
-    assert!(!allow_line(&file).contains("scope-authorization"));
+    assert_eq!((load(&file).warnings, load(&file).dangers.len()), (Vec::new(), 0));
+}
+
+#[test]
+fn a_statement_in_the_file_covers_no_header_of_a_later_route() {
+    // The last file has a name that is left from a route which is gone.
+    for (mode, header) in
+        [("", "X-Shopify-Access-Token"), ("--shadow", "X-Shopify-Access-Token"), ("", "X-Api-Key")]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("old.yaml");
+        let first = "--path /shop --caller X-Shopify-Access-Token --allow scope-authorization";
+        talk(&file, &format!("{API} {first} {mode}"), &[]).1.unwrap();
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(&file, text.replace("X-Shopify-Access-Token", header)).unwrap();
+        let flags = format!("{API} {TOKENS}");
+        assert_has(&talk(&file, &flags, &[]).1.unwrap_err(), &["`--allow scope-authorization`"]);
+
+        let stated = format!("{flags} --allow scope-authorization");
+        follow(&file, &talk(&file, &stated, &[]).1.unwrap());
+
+        assert_eq!(load(&file).dangers.len(), 0, "{mode} {header}");
+    }
+}
+
+#[test]
+fn the_cure_for_a_token_keeps_the_account_beside_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags =
+        format!("{API} --openapi tests/openapi/bank.json --caller Authorization,X-Account-Id");
+    let error = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap_err();
+    assert_has(&error, &["--caller claim:sub,X-Account-Id", "[Authorization, X-Account-Id]"]);
+}
+
+#[test]
+fn strangers_can_guess_an_order_so_its_cure_never_drops_the_caller() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags = format!("{API} --key-from /id --path /pay --caller X-Signature");
+    let error = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap_err();
+    assert!(error.contains("--forward-auth") && !error.contains("--caller none"), "{error}");
 }
 
 #[test]
@@ -159,8 +244,7 @@ fn the_statement_of_a_provider_never_covers_the_tokens_of_your_users() {
             &talk(&file, &format!("{flags} --allow scope-authorization"), &[]).1.unwrap(),
         );
 
-        let names = "[ledger-embedded, scope-authorization/adyen, scope-authorization/api]";
-        assert_has(&allow_line(&file), &[names]);
+        assert_has(&allow_line(&file), &["scope-authorization/adyen", "scope-authorization/api"]);
         assert_eq!(load(&file).warnings, []);
     }
 }

@@ -56,17 +56,17 @@ fn ways() -> Vec<String> {
         } else if kind == Kind::Webhook {
             "path=/a webhook=stripe"
         } else if kind == Kind::Form {
-            "path=/a caller=cookie:sid order=form:a"
+            "path=/a caller=cookie:connect.sid order=form:a"
         } else {
-            "path=/a caller=X-Secret order=form:a"
+            "path=/a caller=X-Secret-Key order=form:a"
         };
         format!("recipe={} {needed}", kind.to_possible_value().unwrap().get_name())
     });
     let others = [
-        "path=/a caller=X-Secret",
-        "path=/a caller=X-Secret key-from=form:a",
+        "path=/a caller=X-Secret-Key",
+        "path=/a caller=X-Secret-Key key-from=form:a",
         "path=/a webhook=stripe",
-        "openapi=tests/openapi/shop.yaml caller=X-Secret",
+        "openapi=tests/openapi/shop.yaml caller=X-Secret-Key",
     ];
     recipes.chain(others.map(str::to_owned)).collect()
 }
@@ -78,7 +78,7 @@ fn each_flag_has_an_effect_or_gets_an_error_that_names_it() {
         let mut known = VALUES.split(' ').map(name).chain(["recipe", "config"]);
         assert!(known.any(|it| it == flag), "{flag}");
     }
-    let old = portable("--path /old --caller X-Secret");
+    let old = portable("--path /old --caller X-Secret-Key");
     let mut without_effect = Vec::new();
     for way in ways() {
         let with = |flag: &str| {
@@ -107,9 +107,9 @@ fn each_flag_has_an_effect_or_gets_an_error_that_names_it() {
 fn a_single_key_names_the_header_also_in_a_dialogue() {
     for (flags, lines, wanted) in [
         ("--key X-Key", &["keys", "/pay", "", ""][..], "header: X-Key"),
-        ("--key X-Key --path /pay --caller X-Auth", &[], "header: X-Key"),
-        ("--key /key --path /pay --caller X-Auth", &[], "--key: is not the name of a header"),
-        ("--key X-Auth --path /pay --caller X-Auth", &[], "--key: "),
+        ("--key X-Key --path /pay --caller X-Apikey", &[], "header: X-Key"),
+        ("--key /key --path /pay --caller X-Apikey", &[], "--key: is not the name of a header"),
+        ("--key X-Apikey --path /pay --caller X-Apikey", &[], "--key: "),
         ("--key X-Key --recipe stripe", &[], "can't use --key"),
     ] {
         assert_has(&init(flags, lines), &[wanted]);
@@ -122,7 +122,7 @@ fn resends_compare_bytes_and_receipts_keep_a_428() {
         for (more, json, approval) in
             [("", 1, 1), (" --receipts", 1, 0), (" --api-keeps-keys 1d", 0, 1)]
         {
-            let text = init(&format!("{start} --caller X-Auth{more}"), &[]);
+            let text = init(&format!("{start} --caller X-Apikey{more}"), &[]);
             let [routes, found @ ..] = ["idempotency:", "body: json", "\"428\": release"]
                 .map(|it| text.matches(it).count());
             assert!(routes > 0 && found == [json * routes, approval * routes], "{text}");
@@ -157,17 +157,17 @@ fn only_a_dialogue_gets_the_note_about_addresses_that_a_route_refuses() {
         ("/time_entries", " `/time_entries.json`"),
         ("/pay.json", " `/pay`"),
     ] {
-        let text = typed(&format!("--recipe form --path {path}"), &["cookie:sid"]);
+        let text = typed(&format!("--recipe form --path {path}"), &["cookie:connect.sid"]);
         assert_has(&text, &[NOTE, other]);
     }
-    let text = typed("--path /pay --caller X-Auth", &[]);
+    let text = typed("--path /pay --caller X-Apikey", &[]);
     assert!(text.contains("\nroutes:") && !text.contains(NOTE), "{text}");
 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("old.yaml");
-    talk(&file, "--upstream http://api.test --path /pay --caller X-Auth", &[]).1.unwrap();
+    talk(&file, "--upstream http://api.test --path /pay --caller X-Apikey", &[]).1.unwrap();
     for lines in [&[][..], &["api"]] {
-        let printed = talk(&file, "--recipe keys --path /back --caller X-Auth", lines).1.unwrap();
+        let printed = talk(&file, "--recipe keys --path /back --caller X-Apikey", lines).1.unwrap();
         assert_eq!(printed.contains(NOTE), !lines.is_empty(), "{printed}");
     }
 }
@@ -178,7 +178,7 @@ fn the_header_of_the_key_is_read_like_that_of_the_caller() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("new.yaml");
         let start =
-            "init --upstream http://api.test --path /pay --caller X-Auth --config".split(' ');
+            "init --upstream http://api.test --path /pay --caller X-Apikey --config".split(' ');
         let words = start.chain([file.to_str().unwrap(), "--key", key]);
         let command = Command::try_parse_from(words).unwrap();
         run(&command.init, Path::new(FOLDER), &BTreeMap::new(), &|_| None, &|| false).unwrap();
@@ -189,5 +189,5 @@ fn the_header_of_the_key_is_read_like_that_of_the_caller() {
     for key in ["header:X-Bank-Key", "X-Bank-Key: abc", "'X-Bank-Key: abc'", "X-Bank-Key:"] {
         assert_eq!(written(key), wanted, "{key}");
     }
-    assert_has(&init("--path /pay --caller X-Auth --key cookie:key", &[]), &["--key: is not"]);
+    assert_has(&init("--path /pay --caller X-Apikey --key cookie:key", &[]), &["--key: is not"]);
 }

@@ -5,9 +5,9 @@ use super::answers::{ORDER, assert_has, talk, typed};
 /// The flag of a question, the flags that answer the earlier ones, and a good answer.
 const QUESTIONS: [(&str, &str, &str); 4] = [
     ("--decline", ORDER, "402"),
-    ("--order", "--recipe order --path /pay --method POST --caller X-Auth", "/id"),
-    ("--caller", "--recipe order --path /pay --method POST --order /id", "X-Auth"),
-    ("--path", "--recipe order --order /id --caller X-Auth", "/pay"),
+    ("--order", "--recipe order --path /pay --method POST --caller X-Apikey", "/id"),
+    ("--caller", "--recipe order --path /pay --method POST --order /id", "X-Apikey"),
+    ("--path", "--recipe order --order /id --caller X-Apikey", "/pay"),
 ];
 
 /// Each row has a question, an answer, and what the file then has, or `-` if the question comes again.
@@ -78,8 +78,8 @@ fn a_decline_that_describes_a_success_is_always_refused() {
 fn a_refused_line_ends_the_dialogue_before_a_waiting_line_can_slip() {
     for (flags, lines) in [
         (ORDER, &["/s!=paid", "400", "/sum"][..]),
-        ("--caller X-Auth", &["orders", "/pay"]),
-        ("--path /pay", &["", "X-Auth", "maybe", "receipts"]),
+        ("--caller X-Apikey", &["orders", "/pay"]),
+        ("--path /pay", &["", "X-Apikey", "maybe", "receipts"]),
     ] {
         let text = talk(flags, lines, true);
         assert!(text.ends_with("because more lines are waiting"), "{text}");
@@ -91,10 +91,10 @@ fn a_note_appears_only_if_it_fits_the_answers() {
     for (flags, note, is_printed) in [
         ("--order /id --caller X-Api-Key", "API key", true),
         ("--order /id --caller cookie:session_key", "API key", false),
-        ("--order /id,/cart --caller X-Auth", "all of: /id, /cart", true),
-        ("--order /id --caller X-Auth --behind 10.0.0.1", "write 0.0.0.0", true),
+        ("--order /id,/cart --caller X-Apikey", "all of: /id, /cart", true),
+        ("--order /id --caller X-Apikey --behind 10.0.0.1", "write 0.0.0.0", true),
         (
-            "--order /id --caller X-Auth --behind 10.0.0.1 --listen 0.0.0.0:80",
+            "--order /id --caller X-Apikey --behind 10.0.0.1 --listen 0.0.0.0:80",
             "write 0.0.0.0",
             false,
         ),
@@ -115,6 +115,6 @@ fn listen_and_admin_reach_the_file_or_are_refused() {
         ("--listen 81 --for helm", &["--listen: has no use"]),
         ("--admin 91 --for docker", &["--admin: the image's health check"]),
     ] {
-        assert_has(&typed(&format!("--path /pay --caller X-Auth {flags}"), &[]), wanted);
+        assert_has(&typed(&format!("--path /pay --caller X-Apikey {flags}"), &[]), wanted);
     }
 }

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::config::{Report, Setup};
 
-const KEYS: &str = "--path /pay --caller X-Auth";
+const KEYS: &str = "--path /pay --caller X-Apikey";
 const ZOOKEEPER: &str = "--ledger zookeeper --store a:1,b:1,c:1";
 const QUESTION: &str = "How large is the smallest server's heap";
 const UNLIMITED: [&str; 2] = ["\n    # heap: 512MiB\n", "can run out of memory"];
@@ -20,7 +20,7 @@ fn the_payments_that_fit_follow_the_heap_and_the_retention() {
         (KEYS, "8GiB", "1,100,000", "1d"),
         (ORDER, "512MiB", "800", "90d"),
         (&format!("{KEYS} --for helm"), "64MiB", "8,700", "1d"),
-        ("--openapi tests/openapi/bank.json --caller X-Auth", "1GB", "130,000", "1d"),
+        ("--openapi tests/openapi/bank.json --caller X-Apikey", "1GB", "130,000", "1d"),
     ] {
         let text = typed(&format!("{flags} {ZOOKEEPER} --heap {heap}"), &[]);
         let fit = format!("this heap holds about {payments} payments a day");
@@ -38,7 +38,7 @@ fn a_heap_above_that_of_the_guide_comes_with_the_alternatives() {
 
 #[test]
 fn only_a_dialogue_asks_for_the_heap_and_none_is_guessed() {
-    let (flags, lines) = (&format!("--path /pay {ZOOKEEPER}"), ["", "X-Auth", ""]);
+    let (flags, lines) = (&format!("--path /pay {ZOOKEEPER}"), ["", "X-Apikey", ""]);
     let answered = |more: &[&str]| typed(flags, &[&lines[..], &["/up", "no"], more].concat());
     let text = answered(&["1MiB", "512m", "'1GiB'"]);
     assert_has(&text, &["at least 64MiB", "\n    heap: 1GiB\n", "path: /up"]);

@@ -8,7 +8,7 @@ use super::{
     recipes::{load, talk},
 };
 
-const KEYS: &str = "--recipe keys --path /pay --caller X-Auth";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Apikey";
 const API: &str = "--upstream http://api.test";
 const PRODUCTION: &str = "--production --ledger zookeeper --store a:1,b:1,c:1 --heap 1GiB";
 const UNTRUSTED: &str = "trusts no load balancer on another machine";
@@ -104,12 +104,12 @@ fn production_prints_the_result_then_the_changes_then_the_steps_then_the_rest() 
 #[test]
 fn a_later_path_of_your_api_can_begin_in_shadow_mode_as_its_steps_say() {
     for (recipe, has_step) in [
-        ("keys --path /later --caller X-Auth", true),
-        ("keys --path /later --caller X-Auth --receipts", true),
-        ("order --path /later --caller X-Auth --order /id", true),
-        ("form --path /later --caller cookie:sid", true),
+        ("keys --path /later --caller X-Apikey", true),
+        ("keys --path /later --caller X-Apikey --receipts", true),
+        ("order --path /later --caller X-Apikey --order /id", true),
+        ("form --path /later --caller cookie:connect.sid", true),
         ("webhook --webhook stripe --path /later", true),
-        ("watch --path /later --caller X-Auth", false),
+        ("watch --path /later --caller X-Apikey", false),
         ("stripe", false),
     ] {
         let folder = tempfile::tempdir().unwrap();

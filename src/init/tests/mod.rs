@@ -86,7 +86,7 @@ fn no_flag_of_a_verifier_is_ignored() {
     let without_audience = "--issuer i --jwks https://id.test/a --audience none --caller claim:sub";
     for (flags, wanted) in [
         ("--caller claim:sub", "--forward-auth is missing"),
-        ("--caller X-Secret --require scope=pay", "--require: belongs to a verifier"),
+        ("--caller X-Secret-Key --require scope=pay", "--require: belongs to a verifier"),
         (
             "--caller claim:sub --audience a",
             "--audience: belongs to a verifier, so it needs --issuer",

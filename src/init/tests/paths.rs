@@ -11,8 +11,8 @@ use super::{
 };
 
 const API: &str = "--upstream http://127.0.0.1:9000";
-const KEYS: &str = "--recipe keys --caller X-Auth";
-const ORDER: &str = "--recipe order --caller X-Auth --order /id";
+const KEYS: &str = "--recipe keys --caller X-Apikey";
+const ORDER: &str = "--recipe order --caller X-Apikey --order /id";
 
 /// The namespace of a POST to each of the `paths`, or `-` if it has none.
 fn namespaces(file: &Path, paths: &str) -> String {
@@ -32,7 +32,7 @@ fn each_path_gets_a_route_and_a_namespace() {
     let verified = "--issuer https://id.test --audience a --caller claim:sub";
     for (flags, paths, requests, wanted) in [
         (
-            "--caller X-Auth",
+            "--caller X-Apikey",
             "/v1/charges /v1/refunds",
             "/v1/charges /v1/refunds/1 /",
             "charges refunds -",
@@ -58,8 +58,8 @@ fn each_path_gets_a_route_and_a_namespace() {
             "/v1/orders/pay /v2/invoices/pay /vip/orders/pay",
             "pay pay-2 pay-3",
         ),
-        ("--recipe watch --caller X-Auth", "/pay /back", "/pay /back /", "pay back -"),
-        ("--recipe form --caller cookie:sid", "/pay /give", "/pay /give /", "pay give -"),
+        ("--recipe watch --caller X-Apikey", "/pay /back", "/pay /back /", "pay back -"),
+        ("--recipe form --caller cookie:connect.sid", "/pay /give", "/pay /give /", "pay give -"),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("new.yaml");

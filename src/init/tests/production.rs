@@ -9,7 +9,7 @@ use super::{
 };
 use crate::config::Setup;
 
-const KEYS: &str = "--recipe keys --path /pay --caller X-Auth --order /id --amount /sum";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Apikey --order /id --amount /sum";
 const ZOOKEEPER: &str = "--ledger zookeeper --store a:1,b:1,c:1";
 const ETCD: &str = "--ledger etcd --store a:1 --allow ledger-auth";
 const QUESTION: &str = "Is this file for production?";
@@ -49,8 +49,8 @@ fn each_shared_ledger_gets_an_operator_whose_address_can_be_open() {
 #[ignore = "is slow: run tests/run.sh"]
 fn each_route_of_each_recipe_keeps_its_names() {
     let others = [
-        "--openapi tests/openapi/bank.json --caller X-Auth",
-        "--path /a --path /b --caller X-Auth",
+        "--openapi tests/openapi/bank.json --caller X-Apikey",
+        "--path /a --path /b --caller X-Apikey",
     ];
     let recipes = RECIPES.map(|recipe| format!("--recipe {recipe}"));
     for flags in recipes.iter().map(String::as_str).chain(others) {
@@ -75,8 +75,8 @@ fn only_a_file_of_payments_without_an_order_gets_the_note() {
         (KEYS, false),
         ("--recipe stripe-order", false),
         ("--webhook stripe --path /events", false),
-        ("--recipe keys --path /pay --caller X-Auth --amount /sum", true),
-        ("--openapi tests/openapi/bank.json --caller X-Auth", true),
+        ("--recipe keys --path /pay --caller X-Apikey --amount /sum", true),
+        ("--openapi tests/openapi/bank.json --caller X-Apikey", true),
     ] {
         let text = typed(&format!("{flags} --production {ETCD}"), &[]);
         assert_has(&text, &[ALWAYS]);
@@ -116,9 +116,9 @@ fn a_file_that_exists_stays_and_the_error_lists_the_lines() {
 
 #[test]
 fn a_person_is_offered_production_and_then_must_name_the_heap() {
-    let earlier = ["header", "X-Auth", "none", "none"];
+    let earlier = ["header", "X-Apikey", "none", "none"];
     let wanted =
-        init(&format!("--path /pay --caller X-Auth --production {ZOOKEEPER} --heap 1GiB"), &[]);
+        init(&format!("--path /pay --caller X-Apikey --production {ZOOKEEPER} --heap 1GiB"), &[]);
     assert_has(&wanted, &["on-call: "]);
     for (flags, lines) in [
         ("--path /pay", &["zookeeper", "a:1,b:1,c:1", "", "", "none", "1GiB"][..]),
@@ -131,7 +131,7 @@ fn a_person_is_offered_production_and_then_must_name_the_heap() {
     let declined = typed(shared, &[&earlier[..], &["no"]].concat());
     assert!(declined.contains(QUESTION) && !declined.contains("operators:"), "{declined}");
     for text in [
-        typed(&format!("{shared} --caller X-Auth"), &[]),
+        typed(&format!("{shared} --caller X-Apikey"), &[]),
         typed("--path /pay --ledger embedded", &earlier),
     ] {
         assert!(text.contains("\nroutes:") && !text.contains(QUESTION), "{text}");
@@ -140,7 +140,7 @@ fn a_person_is_offered_production_and_then_must_name_the_heap() {
 
 #[test]
 fn a_no_to_keeping_names_is_respected() {
-    let flags = format!("--recipe keys --path /pay --caller X-Auth --amount /sum {ETCD}");
+    let flags = format!("--recipe keys --path /pay --caller X-Apikey --amount /sum {ETCD}");
     for (flag, lines, keeps_names) in [
         (" --production", &["none", "none", ""][..], true),
         (" --production", &["/id", "none", "no"], false),

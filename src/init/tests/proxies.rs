@@ -116,7 +116,8 @@ fn a_caller_that_a_proxy_names_is_trusted_only_on_request() {
 
 #[test]
 fn an_added_upstream_follows_the_file() {
-    let recipe = "--recipe form --path /checkout --caller cookie:sid --upstream http://shop.test";
+    let recipe =
+        "--recipe form --path /checkout --caller cookie:connect.sid --upstream http://shop.test";
     for (old, behind, keeps) in
         [("keep", "::1", true), ("true", "::1", false), ("true", "none", true)]
     {

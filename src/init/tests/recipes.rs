@@ -24,8 +24,8 @@ const API: &str = "--upstream http://127.0.0.1:9000";
 pub(super) const RECIPES: [&str; 11] = [
     "keys --path /pay --caller X-Api-Key --order /id --amount /sum",
     "order --path /pay --caller X-Api-Key --order /id --decline /state=no,400,422",
-    "order --path /pay --caller X-Secret --order form:id --release-html yes --expect-continue",
-    "form --path /pay --caller cookie:sid --amount form:sum",
+    "order --path /pay --caller X-Secret-Key --order form:id --release-html yes --expect-continue",
+    "form --path /pay --caller cookie:connect.sid --amount form:sum",
     "stripe --order form:metadata[id]",
     "stripe-order --order form:metadata[id]",
     "paypal",
@@ -142,7 +142,7 @@ fn an_edit_that_finds_nothing_is_an_error() {
 fn the_last_step_is_to_try_the_file_or_to_read_the_report() {
     for (recipe, last) in [("keys", "--request pay.http\n"), ("watch", " report\n")] {
         let folder = tempfile::tempdir().unwrap();
-        let flags = format!("--recipe {recipe} {API} --path /pay --caller X-Auth");
+        let flags = format!("--recipe {recipe} {API} --path /pay --caller X-Apikey");
         let printed = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap();
         assert!(printed.ends_with(last), "{printed}");
     }
@@ -168,10 +168,10 @@ fn the_files_of_the_recipes_for_an_own_api_pass_as_they_are() {
 #[test]
 fn key_from_and_webhook_write_the_files_of_their_recipes() {
     for (short, long) in [
-        ("--caller X-Auth --key-from /id", "--caller X-Auth --recipe order --order /id"),
+        ("--caller X-Apikey --key-from /id", "--caller X-Apikey --recipe order --order /id"),
         (
-            "--allow order-scope --caller cookie:session_id --key-from form:id --method POST,PUT --decline 400 --amount form:sum",
-            "--allow order-scope --caller cookie:session_id --recipe order --order form:id --method POST,PUT --decline 400 --amount form:sum",
+            "--allow order-scope --caller cookie:sessionid --key-from form:id --method POST,PUT --decline 400 --amount form:sum",
+            "--allow order-scope --caller cookie:sessionid --recipe order --order form:id --method POST,PUT --decline 400 --amount form:sum",
         ),
         ("--webhook github", "--recipe webhook --webhook github"),
     ] {
@@ -185,7 +185,7 @@ fn key_from_and_webhook_write_the_files_of_their_recipes() {
 fn flags_without_a_recipe_write_the_expected_files() {
     for (flags, expected) in [
         (
-            "--path /carts/{cart}/pay --caller X-Auth --key-from path:cart --ledger postgres \
+            "--path /carts/{cart}/pay --caller X-Apikey --key-from path:cart --ledger postgres \
              --store db:5432 --synchronous-standby",
             include_str!("expected/key-from.yaml"),
         ),
@@ -233,7 +233,7 @@ fn a_recipe_keeps_names_unless_a_key_may_be_a_secret() {
         assert_eq!(text.contains("store_key: always"), !may_be_secret, "{recipe}: {text}");
         assert!(!prompts.contains("Keep them?"), "{prompts}");
     }
-    let flags = format!("--recipe keys {API} --path /pay --caller X-Auth");
+    let flags = format!("--recipe keys {API} --path /pay --caller X-Apikey");
     for (answer, wanted) in [("", "store_key: true"), ("yes", "store_key: always")] {
         let (_, text) = written(&flags, &["", "", "", answer]);
         assert!(text.contains(wanted) && text.matches("store_key").count() == 1, "{text}");
@@ -294,7 +294,7 @@ fn only_a_placeholder_that_names_an_order_is_suggested_as_the_key() {
 
 #[test]
 fn a_200_with_html_frees_an_order_only_after_a_yes() {
-    let flags = "--recipe order --path /pay --order form:id --caller X-Auth";
+    let flags = "--recipe order --path /pay --order form:id --caller X-Apikey";
     for (flag, frees) in [("", false), (" --release-html no", false), (" --release-html yes", true)]
     {
         let text = super::answers::typed(&format!("{flags}{flag}"), &[]);
@@ -306,7 +306,7 @@ fn a_200_with_html_frees_an_order_only_after_a_yes() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn an_answer_never_becomes_another_setting() {
-    let flags = format!("--recipe order {API} --path /pay --caller X-Auth --method POST");
+    let flags = format!("--recipe order {API} --path /pay --caller X-Apikey --method POST");
     for odd in [r#"a" } # b"#, r"${HOME}: {\", "null"] {
         let folder = tempfile::tempdir().unwrap();
         let (file, pointer) = (folder.path().join("new.yaml"), &*format!("/{odd}"));
@@ -326,7 +326,7 @@ fn an_answer_never_becomes_another_setting() {
 fn a_flag_that_a_recipe_cannot_use_is_an_error() {
     for (flags, wanted) in [
         ("--recipe stripe --path /pay", "can't use --path"),
-        ("--recipe paypal --caller X-Auth", "can't use --caller"),
+        ("--recipe paypal --caller X-Apikey", "can't use --caller"),
         ("--recipe form --issuer https://id.test", "can't use --issuer"),
         ("--recipe keys --key-from /id", "only for: order, stripe-order"),
         ("--recipe order --receipts", "can't use --receipts"),
@@ -335,9 +335,12 @@ fn a_flag_that_a_recipe_cannot_use_is_an_error() {
         ("--recipe keys --decline 402", "can't use --decline"),
         ("--recipe stripe --host a.test", "only for a file that exists"),
         ("--recipe form --path /pay --caller none", "--caller: without a caller"),
-        ("--recipe order --path /pay --caller X-Auth", "--order is missing"),
-        ("--recipe order --path /a --caller X-Secret --order /id --release-html yes", "in a form"),
-        ("--path /pay --caller X-Auth --amount /sum", "--amount: needs --recipe"),
+        ("--recipe order --path /pay --caller X-Apikey", "--order is missing"),
+        (
+            "--recipe order --path /a --caller X-Secret-Key --order /id --release-html yes",
+            "in a form",
+        ),
+        ("--path /pay --caller X-Apikey --amount /sum", "--amount: needs --recipe"),
         ("--order /id", "--order: needs --recipe"),
         ("--key-from /id --key X-Key", "can't use --key"),
         ("--webhook stripe --decline 402", "can't use --decline"),

@@ -9,7 +9,7 @@ use super::{
     recipes::{load, talk},
 };
 
-const KEYS: &str = "--path /pay --caller X-Auth";
+const KEYS: &str = "--path /pay --caller X-Apikey";
 const BOTH: &str = "--api-keeps-keys 24h --resend-500";
 const RULE: &str = r#"responses: { "428": release, "500": unknown }"#;
 const GUARANTEE: &str = "has either done nothing, or returns that 500 again without running";
@@ -21,7 +21,7 @@ fn each_protected_route_gets_the_rule_and_only_with_the_flag() {
         KEYS,
         &format!("--recipe keys {KEYS} --expect-continue"),
         &format!("{KEYS} --for helm"),
-        "--openapi tests/openapi/bank.json --caller X-Auth",
+        "--openapi tests/openapi/bank.json --caller X-Apikey",
     ] {
         let text = typed(&format!("{start} {BOTH}"), &[]);
         let routes = text.matches("idempotency:\n").count();
@@ -53,19 +53,19 @@ fn the_flag_is_refused_before_any_question_unless_the_api_keeps_keys() {
 
 #[test]
 fn a_dialogue_asks_and_the_default_is_no() {
-    let before = ["", "X-Auth", "keys", "24h"];
+    let before = ["", "X-Apikey", "keys", "24h"];
     let answered = |lines: &[&str]| init("--path /pay", &[&before, lines].concat());
     assert_eq!(answered(&["maybe", "yes"]), init(&format!("{KEYS} {BOTH}"), &[]));
     for lines in [&[][..], &[""], &["no"]] {
         assert_eq!(answered(lines), init(&format!("{KEYS} --api-keeps-keys 24h"), &[]));
     }
     assert_has(&typed("--path /pay", &before), &[QUESTION]);
-    assert!(!typed("--path /pay", &["", "X-Auth", "keys", "none"]).contains(QUESTION));
+    assert!(!typed("--path /pay", &["", "X-Apikey", "keys", "none"]).contains(QUESTION));
 }
 
 #[test]
 fn a_route_with_the_rule_can_be_added_to_a_file() {
-    for old in [&portable("--path /old --caller X-Auth"), JSON] {
+    for old in [&portable("--path /old --caller X-Apikey"), JSON] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("old.yaml");
         fs::write(&file, old).unwrap();

@@ -80,7 +80,7 @@ fn references_name_the_caller_if_the_route_has_several() {
         (format!("keys {KEYS}"), 0, 0),
         (format!("keys {api} --caller none --allow scope-none --order /id"), 1, 0),
         (format!("order {KEYS} --order /id"), 1, 1),
-        (format!("form {api} --caller cookie:sid --amount form:sum"), 1, 1),
+        (format!("form {api} --caller cookie:connect.sid --amount form:sum"), 1, 1),
         (format!("watch {KEYS} --order /id"), 1, 1),
         (format!("webhook {api} --webhook stripe --order /id"), 1, 0),
         ("stripe --order form:metadata[id]".to_owned(), 2, 2),

@@ -9,8 +9,8 @@ use super::{
 };
 
 const API: &str = "--upstream http://api.test";
-const KEYS: &str = "--recipe keys --path /pay --caller X-Auth";
-const OPENAPI: &str = "--openapi tests/openapi/bank.json --caller X-Auth";
+const KEYS: &str = "--recipe keys --path /pay --caller X-Apikey";
+const OPENAPI: &str = "--openapi tests/openapi/bank.json --caller X-Apikey";
 const PRODUCTION: &str = "--production --ledger zookeeper --store a:1,b:1,c:1 --heap 1GiB";
 const LIVE: &str = "Does your API already take payments?";
 const SWITCH: &str = "change `mode: watch` to `mode: protect`";
@@ -18,13 +18,13 @@ const SWITCH: &str = "change `mode: watch` to `mode: protect`";
 /// The ways to a new file that [`RECIPES`] lacks.
 const OTHER_WAYS: [&str; 9] = [
     OPENAPI,
-    "--openapi tests/openapi/shop.yaml --caller X-Auth --receipts",
-    "--path /pay --caller X-Auth --expect-continue",
-    "--path /pay --caller X-Auth --key-from /order",
+    "--openapi tests/openapi/shop.yaml --caller X-Apikey --receipts",
+    "--path /pay --caller X-Apikey --expect-continue",
+    "--path /pay --caller X-Apikey --key-from /order",
     "--path /events --webhook github",
-    "--recipe keys --path /pay --path /pay/{id}/capture --caller X-Auth --receipts",
-    "--recipe keys --path /pay --caller X-Auth --api-keeps-keys 24h --resend-500",
-    "--recipe order --path /v1/pay --path /v2/pay --caller X-Auth --order /id",
+    "--recipe keys --path /pay --path /pay/{id}/capture --caller X-Apikey --receipts",
+    "--recipe keys --path /pay --caller X-Apikey --api-keeps-keys 24h --resend-500",
+    "--recipe order --path /v1/pay --path /v2/pay --caller X-Apikey --order /id",
     "--recipe stripe-order --path /v1/refunds",
 ];
 
@@ -113,7 +113,7 @@ fn the_flag_changes_nothing_with_the_recipe_watch() {
 
 #[test]
 fn the_dialogue_asks_the_same_questions_and_says_that_refusals_come_later() {
-    let typed = ["keys", "/pay", "", "X-Auth", "none", "none", "none", "no"];
+    let typed = ["keys", "/pay", "", "X-Apikey", "none", "none", "none", "no"];
     let [prompts, _, protecting] = init("", &typed);
     let [shadow_prompts, printed, watching] = init("--shadow", &typed);
     assert_eq!(shadow_prompts, prompts);
@@ -154,7 +154,7 @@ fn a_verifier_comes_with_the_note_that_shadow_mode_does_not_enforce_it() {
         ("--path /pay --caller claim:sub --issuer https://id.test --audience a --shadow", true),
         ("--path /events --webhook unverified --shadow", false),
         ("--path /events --webhook stripe", false),
-        ("--path /pay --caller X-Auth --shadow", false),
+        ("--path /pay --caller X-Apikey --shadow", false),
     ] {
         let [_, printed, _] = init(flags, &[]);
         assert_eq!(printed.contains("keep its own check for good"), has_note, "{flags}: {printed}");
@@ -226,7 +226,7 @@ fn a_protected_route_never_gets_the_mode_through_an_anchor_of_the_same_name() {
     let (top, _) = text.split_once("routes:\n").unwrap();
     let routes = "\
 routes:
-  - { name: a, match: { host: a.test, path: /a }, upstream: api, idempotency: &stripe { scope: [X-Auth] } }
+  - { name: a, match: { host: a.test, path: /a }, upstream: api, idempotency: &stripe { scope: [X-Apikey] } }
   - { name: pages, match: { path_prefix: /pages }, upstream: api }
   - { name: b, match: { path: /b }, upstream: api, idempotency: { <<: *stripe, namespace: b } }
 ";
@@ -270,7 +270,7 @@ fn nobody_is_asked_about_shadow_mode_after_a_whole_command_line_or_for_a_provide
     for (flags, typed) in [
         (KEYS, &[][..]),
         ("--recipe stripe", &["none", "embedded"]),
-        ("--recipe watch --caller X-Auth", &["/pay", "embedded"]),
+        ("--recipe watch --caller X-Apikey", &["/pay", "embedded"]),
     ] {
         assert!(!init(flags, typed)[0].contains(LIVE), "{flags}");
     }

@@ -6,7 +6,7 @@ use super::{
 };
 
 const QUESTION: &str = "Which store keeps the keys?";
-const EARLIER: [&str; 4] = ["header", "X-Auth", "none", "/up"];
+const EARLIER: [&str; 4] = ["header", "X-Apikey", "none", "/up"];
 
 #[test]
 fn a_person_gets_the_file_that_the_flags_write() {
@@ -33,7 +33,7 @@ fn a_person_gets_the_file_that_the_flags_write() {
         assert_has(&text, &["\nroutes:"]);
         assert_eq!(
             text,
-            init(&format!("{start} --caller X-Auth --health /up --ledger {flags}"), &[])
+            init(&format!("{start} --caller X-Apikey --health /up --ledger {flags}"), &[])
         );
     }
 }
@@ -42,7 +42,7 @@ fn a_person_gets_the_file_that_the_flags_write() {
 fn only_a_dialogue_without_the_flag_asks_for_the_store() {
     assert_has(&typed("--path /pay", &EARLIER), &[QUESTION, "kind: embedded"]);
     for text in [
-        typed("--path /pay --caller X-Auth", &[]),
+        typed("--path /pay --caller X-Apikey", &[]),
         typed("--path /pay --ledger embedded", &EARLIER),
     ] {
         assert!(text.contains("kind: embedded") && !text.contains(QUESTION), "{text}");

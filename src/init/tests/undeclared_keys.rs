@@ -18,7 +18,7 @@ const RETRY: &str = "unknown_outcome: { retry:";
 fn described(folder: &tempfile::TempDir, paths: &[&str]) -> String {
     let file = folder.path().join("api.yaml");
     fs::write(&file, format!("openapi: 3.0.0\npaths: {{ {} }}", paths.join(", "))).unwrap();
-    format!("--openapi {} --caller X-Auth", file.display())
+    format!("--openapi {} --caller X-Apikey", file.display())
 }
 
 #[test]

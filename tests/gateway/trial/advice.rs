@@ -109,7 +109,7 @@ async fn again_names_the_part_that_differs_and_never_a_value() {
             "key, from the header idempotency-key.",
         ),
         (&keyed, [pay(), pay().caller("secret-2")], 2, "in x-api-key,"),
-        (&keyed, [pay(), pay().header("Authorization", "secret")], 1, "add a `verifier`"),
+        (&keyed, [pay(), pay().header("Authorization", "secret")], 1, "a claim of a `verifier`"),
         (&keyed, [pay(), pay().method("PATCH")], 1, "in the method."),
         (&keyed, [pay(), pay().to("/v1/charges/secret")], 1, "in the path."),
         (&keyed, [pay(), pay().to("/v1/charges?token=secret&secret")], 1, "and `query:token`."),

@@ -214,6 +214,16 @@ async fn the_verdict_names_a_renewed_token_while_the_route_has_that_warning() {
     ] {
         let tried = try_with(config, &[post("k").to(path).header("Authorization", "a")]).await;
         let verdict = tried.json()["verdict"].to_string();
-        assert_eq!(verdict.contains("renewed token"), is_said, "{path}: {verdict}");
+        assert_eq!(verdict.contains("[scope-authorization]"), is_said, "{path}: {verdict}");
     }
+}
+
+#[tokio::test]
+async fn the_verdict_names_each_token_that_a_retry_must_repeat() {
+    let signed = post("k").header("Authorization", "Signature 1").header("X-Auth-Token", "1");
+    let tried = try_with(&file("scope: [X-Api-Key]"), &[signed]).await;
+    tried.assert_in("verdict", &["A retry must repeat `authorization` and `x-auth-token`."]);
+
+    let tried = try_with(&file("scope: [X-Api-Key]"), &[post("k")]).await;
+    assert!(!tried.json()["verdict"].to_string().contains("must repeat"), "{}", tried.text);
 }

@@ -28,6 +28,8 @@ pub use self::{
     shape::{ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Presence, Shape, Text, has_alternatives},
     units::Measure,
     value::{Value, is_name},
-    warnings::{Danger, Invisible, Name, Warnings, is_local},
+    warnings::{
+        Danger, Fact, Findings, Invisible, Name, Stated, Statement, Subject, Warnings, is_local,
+    },
     words::{cite, is_invisible, one_of, visible},
 };

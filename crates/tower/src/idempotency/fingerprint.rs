@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use http::{HeaderName, HeaderValue, header::AUTHORIZATION};
-use oncegate_core::domain::{BodyMode, CallerRule, Fingerprint, Identity, Recipe, Scope, Subject};
+use oncegate_core::domain::{BodyMode, Fingerprint, Recipe, Scope, Subject};
 
-use super::{fair_semaphore::FairSemaphore, section::protection::Protection};
+use super::fair_semaphore::FairSemaphore;
 
 /// Equal lines of `Authorization` count as one. Large bodies are hashed on other threads, a few at a time.
 /// Callers take turns.
@@ -35,41 +34,6 @@ pub(super) async fn fingerprint_or_bytes(
     let (large, how) = (Arc::clone(subject), Arc::clone(recipe));
     let hashed = threads.run(scope, move || large.fingerprint_or_bytes(&how)).await;
     hashed.unwrap_or_else(|| subject.fingerprint_or_bytes(recipe))
-}
-
-/// The recipe for a request with a key, if it is not that of its route. That only happens on a route that
-/// compares `Authorization` by default. The digests of a written list never change, because receipts hash them.
-pub(super) fn own_recipe(
-    subject: &Subject,
-    settings: &Protection,
-    scope: &CallerRule,
-) -> Option<Arc<Recipe>> {
-    let has_secret = subject.secret.is_some();
-    if !settings.implies_authorization || has_secret && settings.receipts.is_none() {
-        return None;
-    }
-    // Comparing a few names is quicker than hashing one.
-    let has_authorization = subject.headers.keys().any(|name| name == AUTHORIZATION);
-    let headers = match has_authorization.then(|| &subject.headers[AUTHORIZATION]) {
-        // An API finds the receipt of a payment even if the ledger lacks its key, so the default must not change
-        // the receipts of callers who send no token. Anyone with their API key can get their responses anyway.
-        None if settings.receipts.is_some() => Vec::new(),
-        // Anyone who reads the ledger could test guesses of the password against the fingerprint. With the
-        // credentials of the scope, each guess needs them, too. A retry has the same ones, or another key id.
-        Some(value) if !has_secret && has_password(value) => {
-            let is_credential =
-                |name: &&HeaderName| Identity::Header((*name).clone()).is_credential();
-            let credentials = scope.headers().filter(is_credential).cloned();
-            [AUTHORIZATION].into_iter().chain(credentials).collect()
-        }
-        None | Some(_) => return None,
-    };
-    Some(Arc::new(Recipe { headers, ..Recipe::clone(&settings.recipe) }))
-}
-
-fn has_password(authorization: &HeaderValue) -> bool {
-    const SCHEME: &[u8] = b"basic ";
-    authorization.as_bytes().get(..SCHEME.len()).is_some_and(|it| it.eq_ignore_ascii_case(SCHEME))
 }
 
 /// Rewrites a request. A large one takes its turn on another thread.

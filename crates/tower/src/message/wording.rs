@@ -67,7 +67,7 @@ fn key_reused(differs: Option<Part>, topic: Topic) -> String {
         None => "different request".to_owned(),
         Some(Part::Headers) => "request with other headers".to_owned(),
         Some(Part::HeadersWithAuthorization) => {
-            "request with other headers, such as another Authorization".to_owned()
+            "request with other headers, such as another Authorization, token or account".to_owned()
         }
         Some(part) => format!("request with another {}", part.as_str()),
     };

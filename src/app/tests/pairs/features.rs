@@ -203,7 +203,7 @@ pub(super) const FEATURES: &[Feature] = &[
     Feature { name: "redirects", api: &[Redirects], ..PLAIN },
     Feature {
         name: "cookies",
-        settings: &[("scope", "[\"cookie:sid\"]"), ("replay_cookies", "true")],
+        settings: &[("scope", "[\"cookie:sessionid\"]"), ("replay_cookies", "true")],
         file: "answer_secrets: [\"nFq2uT0Zb7c1xK9yWm4vLr8sHd3gJp6aEe5oYi2UkQw=\"]\n",
         ..PLAIN
     },

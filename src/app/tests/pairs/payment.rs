@@ -97,7 +97,7 @@ impl Payment {
             .header("x-payment", self.number)
             .header("x-account", &self.caller)
             .header("x-token", self.token())
-            .header("cookie", format!("visit={attempt}; sid={}", self.caller));
+            .header("cookie", format!("visit={attempt}; sessionid={}", self.caller));
         if let Some(key) = self.key_header(attempt) {
             request = request.header(route.key_header(), key);
         }
@@ -115,8 +115,7 @@ impl Payment {
         if route.is("verifier", "unverified") {
             key = format!("{key}/{}", hex::encode(Sha256::digest(self.body(route))));
         }
-        let scope =
-            json!({ "X-Account": self.caller, "X-Token": self.token(), "cookie:sid": self.caller });
+        let scope = json!({ "X-Account": self.caller, "X-Token": self.token(), "cookie:sessionid": self.caller });
         json!({ "route": "pay", "key": key, "scope": scope })
     }
 

@@ -44,7 +44,7 @@ allow: [ledger-embedded]
 Some settings can pay twice or leak a response, like `scope: [Authorization]`. They are errors until you cure them, or write their name into `allow`.
 That name is **your guarantee** of the fact that the error describes, such as that a credential never changes.
 
-A name covers the whole file, even a route that you add later. If routes of several upstreams have one error, each needs `NAME/UPSTREAM`.
+Such a name covers one header, cookie or path, at one upstream, on any number of routes. If the file has several, each needs its own line, like `scope-authorization/api:x-auth`. The error prints that line.
 ";
 
 /// A term for values that many settings have, its plural, and the text that it stands for.

@@ -35,7 +35,7 @@ routes:
     match: { path: "/carts/{cart}/pay", methods: [POST] }
     upstream: api
     idempotency:
-      scope: [X-Auth] # each caller has keys of its own
+      scope: [X-Apikey] # each caller has keys of its own
       namespace: pay # stays the same if you rename the route
       key: { from: "path:cart", client_key: ignore }
       # A decline frees the order, and so does a refusal that comes before your handler runs.

@@ -26,7 +26,7 @@ fn builder(file: &Path) -> Builder {
     IdempotencyLayer::builder("checkout")
         .scope(["cookie:sid"])
         .keyless(Duration::from_hours(1))
-        .set("allow", "keyless-bytes")
+        .set("allow", ["keyless-bytes", "scope-authorization"])
         .set("idempotency.keyless.unknown", "3650d")
         .file(file)
 }

@@ -24,7 +24,7 @@ fn recording(file: &str) -> PathBuf {
 fn builder(file: &Path) -> Builder {
     IdempotencyLayer::builder("checkout")
         .scope(["cookie:sid"])
-        .set("allow", "order-scope")
+        .set("allow", ["order-scope", "scope-authorization"])
         .set("idempotency.key.from", "form:order")
         .set("idempotency.key.client_key", "ignore")
         .set("idempotency.store_key", "always")

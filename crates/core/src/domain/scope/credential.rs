@@ -1,4 +1,6 @@
 //! Guesses from its name whether a header or a cookie is a secret of its sender.
+//!
+//! This decides on which routes fingerprints have `Authorization`. Receipts hash those, so the lists never change.
 
 use super::Identity;
 

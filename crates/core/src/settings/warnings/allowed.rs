@@ -36,6 +36,10 @@ impl<'a> Allowed<'a> {
         Self(items.collect())
     }
 
+    pub(super) fn has(&self, line: &str) -> bool {
+        self.0.iter().any(|item| item.value == line)
+    }
+
     /// Whether the file allows `name`, which it would get now as a warning or an error.
     pub(super) fn takes(&mut self, name: &str) -> bool {
         let found = self.0.iter_mut().find(|item| item.value == name);
@@ -52,12 +56,16 @@ impl<'a> Allowed<'a> {
         let unused = self.0.iter().enumerate().filter(|(_, item)| is_unused(item));
         let warnings = unused.map(|(index, item)| {
             let shown = quote(item.written);
-            let name = item.value.split_once('/').map_or(item.value, |(name, _upstream)| name);
+            let name = item.value.split_once('/').map_or(item.value, |(name, _subject)| name);
             let is_replaced = |other: &Item<'_>| {
-                other.is_used && other.value.split_once('/').is_some_and(|it| it.0 == item.value)
+                let rest = other.value.strip_prefix(item.value);
+                other.is_used && rest.is_some_and(|rest| rest.starts_with(['/', ':']))
             };
             let text = if self.0.iter().any(is_replaced) {
-                format!("{shown} has no effect beside the same name with an upstream; leave it out")
+                format!(
+                    "{shown} has no effect beside a line that names its subject; leave it out, \
+                     unless an older gateway still needs it"
+                )
             } else if known.contains(&name) {
                 format!("this file has no warning {shown}; leave it out")
             } else if let Some(meant) = meant(name, &known) {

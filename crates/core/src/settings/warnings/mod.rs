@@ -6,11 +6,17 @@ mod invisible;
 mod name;
 mod references;
 mod statement;
+mod subject;
 
 use std::collections::HashSet;
 
 use self::{allowed::Allowed, dangers::Suspect};
-pub use self::{dangers::Danger, invisible::Invisible, name::Name};
+pub use self::{
+    dangers::{Danger, Fact, Stated, Statement},
+    invisible::Invisible,
+    name::Name,
+    subject::Subject,
+};
 use super::{
     diagnostic::{MAX_DIAGNOSTICS, WHOLE_FILE, Warning},
     source::{Source, Span},
@@ -30,10 +36,20 @@ pub struct Warnings<'a> {
     tree: &'a Node,
     source: &'a Source,
     found: Vec<Warning>,
-    suspects: Vec<Suspect<'a>>,
+    suspects: Vec<Suspect>,
     /// The names of the risks that the file writes out.
     written: HashSet<Name>,
     allowed: Allowed<'a>,
+}
+
+/// What a valid file gets, each in the order of the file.
+#[derive(Debug)]
+pub struct Findings {
+    /// Also those about lines of `allow` that had no effect.
+    pub warnings: Vec<Warning>,
+    pub dangers: Vec<Danger>,
+    /// One for each subject that `allow` covers.
+    pub stated: Vec<Stated>,
 }
 
 // === impl Warnings ===
@@ -50,13 +66,11 @@ impl<'a> Warnings<'a> {
         }
     }
 
-    /// All warnings in the order of the file, with those about names in `allow` that had no effect.
-    /// The dangers are not among them.
-    pub fn finish(mut self) -> (Vec<Warning>, Vec<Danger>) {
-        let dangers = self.dangers();
+    pub fn finish(mut self) -> Findings {
+        let (dangers, stated) = self.dangers();
         self.found.extend(self.allowed.unused(self.source));
         self.found.sort_by_key(Warning::place);
-        (self.found, dangers)
+        Findings { warnings: self.found, dangers, stated }
     }
 
     /// Warns about the field at `path`, which has a step for each key and each index of a list.

@@ -28,14 +28,17 @@ impl Warnings<'_> {
         match &node.kind {
             Kind::Scalar(scalar) if holds_reference(&scalar.written) => {
                 let is_whole = is_reference(&scalar.written) && is_secret(file, path);
+                let field = &path.join(".");
                 match path {
                     ["key_secret"] if is_whole => {
                         let text = format!("{PLAIN_TEXT}. {KEEP_KEYS}");
-                        self.refuse(Name::PlainReference, path, &text);
+                        self.refuse_subject(Name::PlainReference, field, path, &text);
                     }
                     // The cure moves the old text here.
                     ["previous_key_secret"] => self.warn(Name::PlainReference, path, KEEP_TEXT),
-                    _ if is_whole => self.refuse(Name::PlainReference, path, PLAIN_TEXT),
+                    _ if is_whole => {
+                        self.refuse_subject(Name::PlainReference, field, path, PLAIN_TEXT)
+                    }
                     _ => self.warn(Name::PlainReference, path, PLAIN_TEXT),
                 }
             }

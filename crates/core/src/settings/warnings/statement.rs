@@ -2,8 +2,8 @@
 
 use super::Name;
 
-/// Each text completes a sentence that begins with "If".
-const STATEMENTS: [(Name, &str); 16] = [
+/// Each text completes a sentence that begins with "If". The errors about a scope have their own.
+const STATEMENTS: [(Name, &str); 12] = [
     (
         Name::AdminWithoutToken,
         "only operators can reach this address, also through proxies and from this machine",
@@ -14,19 +14,15 @@ const STATEMENTS: [(Name, &str); 16] = [
     (Name::KeylessScope, "the scope or the body always names the payer"),
     (Name::LedgerAuth, "only the gateways can reach these servers"),
     (Name::MethodLiteral, "clients send exactly this method"),
-    (Name::OrderScope, "this value stays the same for as long as an order can be paid"),
     (Name::PathId, "this segment is the same in each request"),
     (Name::PathPattern, "clients send exactly these characters"),
     (Name::PlainReference, "this very text is the secret"),
-    (Name::ScopeAuthorization, "this credential never changes between a request and its retries"),
-    (Name::ScopeForgeable, "your proxy sets this value and removes the client's"),
-    (Name::ScopeNone, "no two callers have the same value"),
     (Name::ZookeeperAuth, "only the gateways can reach these servers"),
     (Name::ZooKeeperVersion, "you accept that risk"),
 ];
 
 impl Name {
-    /// The fact that makes such a setting safe. `None` for a name that is never an error.
+    /// The fact that makes such a setting safe. `None` for a warning, and for an error about a scope.
     pub fn statement(self) -> Option<&'static str> {
         STATEMENTS.iter().find(|(name, _)| *name == self).map(|(_, statement)| *statement)
     }

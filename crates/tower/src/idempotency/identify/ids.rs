@@ -21,7 +21,8 @@ use super::{
 };
 use crate::idempotency::{
     FairSemaphore, Keyless, Protection, Shared,
-    fingerprint::{fingerprint, fingerprint_or_bytes, own_recipe, rewrite},
+    compared::own_recipe,
+    fingerprint::{fingerprint, fingerprint_or_bytes, rewrite},
 };
 
 /// All ids of a request.

@@ -2,7 +2,7 @@
 
 use http::header::{AUTHORIZATION, COOKIE};
 use oncegate_core::{
-    domain::{BodyMode, CallerRule, Identity, Recipe},
+    domain::{BodyMode, CallerRule, Identity, Recipe, Role},
     settings::{Field, Shape, Text, Value, forms::HEADERS},
 };
 
@@ -10,6 +10,7 @@ use super::{
     conflicts::{Facts, table},
     headers::read_end_to_end,
 };
+use crate::idempotency::Proof;
 
 pub(super) const FINGERPRINT: &[Field] = &[
     Field::default(
@@ -29,7 +30,7 @@ pub(super) const FINGERPRINT: &[Field] = &[
     Field::optional(
         "headers",
         HEADERS,
-        "More headers that a retry must repeat. The default is `[Authorization]` if `scope` has a credential like `X-Api-Key`, but no `Authorization`, cookie or certificate, and the route has neither `verifier` nor `keyless`. `[]` compares none.",
+        "More headers that a retry must repeat. `[]` compares none. There is a default if `scope` has a credential like `X-Api-Key`, but no `Authorization`, cookie, certificate or user's claim, and the route has no `keyless`. It is `Authorization`, and up to 16 headers of the first request that name a user, a tenant or an account, or have a login's token or another API key. With `receipts`, it is only `Authorization`, and none beside a `verifier`.",
     ),
     Field::default(
         "host",
@@ -80,25 +81,37 @@ pub(super) fn read(fingerprint: &Value<'_>, facts: &Facts<'_>) -> Option<Recipe>
     Some(Recipe::new(body, headers?, compares_host?).ignoring(pointers).ignoring(fields))
 }
 
-/// Whether the route compares `Authorization` without saying so.
+/// Whether the route compares `Authorization` without saying so. With `keyless`, the fingerprint is a part of
+/// key ids and of the key rules, which must not change.
 pub(super) fn implies_authorization(facts: &Facts<'_>) -> bool {
     let has_keyless = facts.get("keyless").is_some_and(|it| it.is_section());
+    let has_receipts =
+        facts.get("receipts").is_some_and(|it| it.is_section() || it.text() == Some("true"));
     facts.get("fingerprint.headers").is_none()
-        && facts.scope.is_some_and(|scope| hides_users(scope, facts.proof.is_some(), has_keyless))
+        && !has_keyless
+        && facts.scope.is_some_and(|scope| hides_users(scope, facts.proof, has_receipts))
 }
 
 /// Whether several users can be one caller, so that only their `Authorization` keeps their responses apart.
 /// That is the case with the API key of an app.
 ///
-/// A verifier, a cookie, a certificate or a proxy's `X-Account-Id` names the user, whose token may then be
-/// renewed. With `keyless`, the fingerprint is a part of key ids and of the key rules, which must not change.
-pub(super) fn hides_users(scope: &CallerRule, has_verifier: bool, has_keyless: bool) -> bool {
+/// A claim, a cookie, a certificate or a proxy's `X-Account-Id` names the user, whose token may then be renewed.
+/// A webhook has no users.
+pub(super) fn hides_users(
+    scope: &CallerRule,
+    proof: Option<Proof<'_>>,
+    has_receipts: bool,
+) -> bool {
     let identities = || scope.parts().iter().map(|part| &part.identity);
     let names_user = identities().any(|identity| match identity {
         Identity::Header(name) => name == AUTHORIZATION || name == COOKIE,
-        Identity::Claim(_) | Identity::Certificate(_) | Identity::Cookie(_) => true,
+        Identity::Claim(_) => identity.role() == Role::Verified,
+        Identity::Certificate(_) | Identity::Cookie(_) => true,
     });
-    identities().any(Identity::is_credential) && !names_user && !has_verifier && !has_keyless
+    // A receipt hashes the fingerprint, so these routes can never begin to compare the header.
+    let is_fixed = has_receipts && (proof.is_some() || scope.claims().next().is_some());
+    let is_webhook = matches!(proof, Some(Proof::Signature(_)));
+    identities().any(Identity::is_credential) && !names_user && !is_fixed && !is_webhook
 }
 
 fn read_ignored<'a>(item: &Value<'a>, facts: &Facts<'_>) -> Option<&'a str> {

@@ -28,6 +28,7 @@ impl RouteWarnings<'_, '_> {
         if !parts.iter().all(is_payer) && !parts.iter().any(|it| is_payer(it) && !it.is_optional) {
             self.refuse(
                 Name::KeylessScope,
+                &rules.scope.names().join("+"),
                 &["keyless"],
                 "unless the scope or the body names the payer, the equal requests of two customers \
                  become one; add a claim or a cookie to `scope`, like `claim:sub`. If the route \
@@ -39,6 +40,7 @@ impl RouteWarnings<'_, '_> {
         {
             self.refuse(
                 Name::KeylessBytes,
+ "",
                 &["keyless"],
                 "bodies are compared byte for byte, so a retry runs again if its members or fields \
                  have another order; set `fingerprint.body` to `json` or `form`. For a route in use, \

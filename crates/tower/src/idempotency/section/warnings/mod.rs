@@ -88,7 +88,7 @@ impl RouteWarnings<'_, '_> {
         self.all.warn(name, &[self.section, path].concat(), text);
     }
 
-    fn refuse(&mut self, name: Name, path: &[&str], text: &str) {
-        self.all.refuse(name, &[self.section, path].concat(), text);
+    fn refuse(&mut self, name: Name, subject: &str, path: &[&str], text: &str) {
+        self.all.refuse_subject(name, subject, &[self.section, path].concat(), text);
     }
 }

@@ -1,54 +1,48 @@
-//! Refuses scopes that don't prove who calls, or that change.
+//! Refuses scopes that may not prove who calls, or that may change.
+//!
+//! Only what is known to be safe passes. Any other header or cookie needs the user's statement.
 
 use http::header::{AUTHORIZATION, COOKIE};
 use oncegate_core::{
-    domain::{CallerRule, Identity, ScopePart},
-    settings::Name,
+    domain::{CallerRule, Identity, Role, ScopePart},
+    settings::{Fact, Name},
 };
 
 use super::RouteWarnings;
 use crate::idempotency::{Proof, Protection};
 
-/// Headers that describe a client or its way here, beside `X-Forwarded-*`. None proves who calls.
-const DESCRIPTIVE: [&str; 15] = [
-    "accept",
-    "accept-encoding",
-    "accept-language",
-    "cf-connecting-ip",
-    "client-ip",
-    "fastly-client-ip",
-    "forwarded",
-    "host",
-    "origin",
-    "referer",
-    "true-client-ip",
-    "user-agent",
-    "via",
-    "x-client-ip",
-    "x-real-ip",
-];
+const NEVER_RENEWED: Fact =
+    (Name::ScopeAuthorization, "this credential never changes between a request and its retries");
 
-/// Words in the names of cookies that are no secret of one browser.
-const PUBLIC_COOKIES: [&str; 9] =
-    ["ga", "gid", "fbp", "consent", "country", "currency", "lang", "language", "locale"];
+const SECRET: Fact = (Name::ScopeAuthorization, "it is a secret that never changes");
 
-/// Parts of the names of headers whose credential is usually short-lived.
-const RENEWED: [&str; 10] = [
-    "assertion",
-    "authorization",
-    "bearer",
-    "cookie",
-    "dpop",
-    "jwt",
-    "oidc-data",
-    "session",
-    "signature",
-    "token",
-];
+const SET_BY_PROXY: Fact = (
+    Name::ScopeForgeable,
+    "your proxy sets this value, the same in each retry, and removes the client's",
+);
 
-/// These describe a token, and not whose it is.
-const COMMON_CLAIMS: [&str; 9] =
-    ["iss", "aud", "typ", "ver", "token_type", "token_use", "scope", "scp", "active"];
+const CHECKED_BY_VERIFIER: Fact = (
+    Name::ScopeForgeable,
+    "the verifier checks this value or your proxy sets it, and it is the same in each retry",
+);
+
+const SAME_IN_RETRIES: Fact = (Name::ScopeAuthorization, "it is the same in each retry");
+
+/// Marks a subject that stands beside a proof. Its statement is weaker, so it must not cover the same header in
+/// a scope without one.
+const BESIDE: &str = "+";
+
+/// What a part of a scope needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Need {
+    Nothing,
+    /// It is known as a credential that clients renew.
+    NoRenewal,
+    /// Another part proves who calls.
+    Constancy,
+    /// It must prove who calls, and never change.
+    Proof,
+}
 
 impl RouteWarnings<'_, '_> {
     pub(super) fn scope(&mut self, rules: &Protection) {
@@ -60,19 +54,15 @@ impl RouteWarnings<'_, '_> {
                  identifies the caller, unless there is only one caller",
             );
         }
-        self.renewed_parts(rules);
-        self.forgeable_parts(rules);
+        for identity in identities(&rules.scope) {
+            let need = self.need(identity, rules);
+            self.part(identity, need, rules);
+            if rules.has_order_keys() && (identity.is_short_lived() || need == Need::Constancy) {
+                self.part_of_order(identity, rules);
+            }
+        }
         self.common_claim(rules);
         self.previous_scope(rules);
-        if rules.has_order_keys()
-            && let Some(part) = rules.scope.names().iter().find(|part| is_short_lived(part))
-        {
-            let text = format!(
-                "an order is paid once for each `{part}`, so a new token or another browser pays \
-                 it again; name the account, like `claim:sub` with a `verifier`"
-            );
-            self.refuse_scope(rules, Name::OrderScope, &text);
-        }
         if rules.scope.anonymous {
             self.warn(
                 Name::ScopeAnonymous,
@@ -83,76 +73,112 @@ impl RouteWarnings<'_, '_> {
         }
     }
 
-    /// Refuses each part that a client renews, because its retry then has another caller.
-    fn renewed_parts(&mut self, rules: &Protection) {
+    fn need(&self, identity: &Identity, rules: &Protection) -> Need {
+        if is_renewed(identity, rules) {
+            return Need::NoRenewal;
+        }
+        if !is_sent(identity) || identity.role() == Role::ConstantSecret {
+            return Need::Nothing;
+        }
+        // A request can lack an optional part, so that vouches for no other.
+        let required = rules.scope.parts().iter().filter(|part| !part.is_optional);
+        let mut others = required.map(|part| &part.identity).filter(|other| *other != identity);
+        let is_known_proof = |other: &Identity| {
+            matches!(other.role(), Role::Verified | Role::ConstantSecret)
+                || is_renewed(other, rules)
+        };
+        // Two stated parts must not make each other's statement needless.
+        let is_stated = |name, it: &Identity| self.all.is_stated(name, it.as_str(), self.section);
+        let is_own_stated = is_stated(SECRET.0, identity) || is_stated(SET_BY_PROXY.0, identity);
+        let is_proof =
+            |other| is_known_proof(other) || !is_own_stated && is_stated(SECRET.0, other);
+        let is_proven = rules.webhook().is_some() || others.clone().any(is_proof);
+        if !names_account(identity) {
+            return if is_proven { Need::Constancy } else { Need::Proof };
+        }
+        // Such a part needs a statement of its own, which makes it a proof.
+        let will_be_proof = |other: &Identity| is_sent(other) && !names_account(other);
+        if is_proven || others.any(will_be_proof) { Need::Nothing } else { Need::Proof }
+    }
+
+    fn part(&mut self, identity: &Identity, need: Need, rules: &Protection) {
+        let (subject, shown) = (identity.as_str(), shown(identity));
         let proof = rules.verifier.as_ref().map(|it| it.proof());
-        for identity in identities(&rules.scope) {
-            if has_token(identity, proof.as_ref()) || is_renewed(identity) {
+        let by_others = match proof {
+            Some(Proof::Forwarded) => CHECKED_BY_VERIFIER,
+            Some(Proof::Token { .. } | Proof::Signature(_)) | None => SET_BY_PROXY,
+        };
+        match need {
+            Need::Nothing => {}
+            Need::NoRenewal => {
                 let text = format!(
-                    "{} can change when a token or a session is renewed, and a retry then pays \
-                     again; {}",
-                    shown(identity),
+                    "{shown} can change when a token or a session is renewed, and a retry then \
+                     pays again; {}",
                     cure_of_renewal(identity, rules),
                 );
-                self.refuse_scope(rules, Name::ScopeAuthorization, &text);
+                self.refuse_scope(rules, &[NEVER_RENEWED], subject, &text);
+            }
+            Need::Constancy => {
+                let text = format!(
+                    "{shown} may be different in a retry, which then pays again; leave it out if it \
+                     keeps no callers apart, or else name a claim of a `verifier` in its place"
+                );
+                self.refuse_scope(rules, &[SAME_IN_RETRIES], &format!("{BESIDE}{subject}"), &text);
+            }
+            Need::Proof if identity.is_credential() || identity.role() == Role::Login => {
+                let text = format!(
+                    "{shown} is not known as a constant secret, so a renewed value could pay again, \
+                     and a guessed one could get the caller's responses; {}",
+                    cure_of_renewal(identity, rules),
+                );
+                self.refuse_scope(rules, &[SECRET, by_others], subject, &text);
+            }
+            Need::Proof => {
+                let cure = if proof.is_some() {
+                    "add a claim of the verifier, like `claim:sub`"
+                } else {
+                    "add a header that the API checks, like `X-Api-Key`, or name a claim of a `verifier`"
+                };
+                let text = format!(
+                    "{shown} is not known as a secret, so a stranger who sends the same value could \
+                     get the caller's responses; {cure}"
+                );
+                self.refuse_scope(rules, &[by_others, SECRET], subject, &text);
             }
         }
     }
 
-    /// Refuses a scope that a stranger can send. Beside a proof, a poor part gets only a warning.
-    fn forgeable_parts(&mut self, rules: &Protection) {
-        let scope = &rules.scope;
-        let proof = rules.verifier.as_ref().map(|it| it.proof());
-        let has_own_parts = scope.headers().next().is_some() || scope.cookies().next().is_some();
-        let is_proof =
-            |it: &Identity| it.is_credential() || is_verified(it) || has_token(it, proof.as_ref());
-        if has_own_parts && !always_has(scope, is_proof) {
-            match proof {
-                None => {
-                    let text = "nothing in this scope looks like a credential, so a stranger who \
-                                sends the same value gets the caller's responses; add a header \
-                                that the API checks, like `X-Api-Key`, or name a claim of a `verifier`";
-                    return self.refuse_scope(rules, Name::ScopeForgeable, text);
-                }
-                Some(Proof::Token { .. }) => {
-                    let text = "the verifier doesn't check these headers, so any valid token can \
-                                name another caller; add a claim like `claim:sub`";
-                    return self.refuse_scope(rules, Name::ScopeForgeable, text);
-                }
-                Some(Proof::Forwarded | Proof::Signature(_)) => {}
-            }
-        }
-        for identity in identities(scope).filter(|it| is_descriptive(it) && !is_renewed(it)) {
-            let text = format!(
-                "{} does not prove who calls, and a retry with another value runs as a new \
-                 request; leave it out, unless it never changes",
-                shown(identity)
-            );
-            self.warn(Name::ScopeForgeable, &["scope"], &text);
-        }
+    fn part_of_order(&mut self, identity: &Identity, rules: &Protection) {
+        const LASTS: Fact =
+            (Name::OrderScope, "this value stays the same for as long as an order can be paid");
+        let part = identity.as_str();
+        let text = format!(
+            "an order is paid once for each `{part}`, so a new token or another browser pays it \
+             again; name the account, like `claim:sub` with a `verifier`"
+        );
+        self.refuse_scope(rules, &[LASTS], part, &text);
     }
 
     /// Refuses a scope of claims that all callers have.
     fn common_claim(&mut self, rules: &Protection) {
+        const UNIQUE: Fact = (Name::ScopeNone, "no two callers have the same value");
         let scope = &rules.scope;
         let is_of_token =
             matches!(rules.verifier.as_ref().map(|it| it.proof()), Some(Proof::Token { .. }));
-        let is_proof = |part: &ScopePart| match part.identity {
-            // These have their own errors.
-            Identity::Header(_) | Identity::Cookie(_) => true,
-            Identity::Claim(_) | Identity::Certificate(_) => {
-                !part.is_optional && is_verified(&part.identity)
-            }
+        // Headers and cookies have their own errors.
+        let is_proof = |part: &ScopePart| {
+            is_sent(&part.identity) || !part.is_optional && part.identity.role() == Role::Verified
         };
+        let mut common = identities(scope).filter(|it| it.role() != Role::Verified);
         if is_of_token
             && !scope.parts().iter().any(is_proof)
-            && let Some(claim) = scope.claims().find(|claim| is_common(claim))
+            && let Some(claim) = common.find_map(Identity::claim)
         {
             let text = format!(
                 "many callers have the same `{claim}`, so they share their keys and get each \
                  other's responses; add a claim like `claim:sub`"
             );
-            self.refuse_scope(rules, Name::ScopeNone, &text);
+            self.refuse_scope(rules, &[UNIQUE], claim, &text);
         }
     }
 
@@ -162,7 +188,7 @@ impl RouteWarnings<'_, '_> {
             "keep `previous_scope` as it is, until `oncegate doctor` shows that you can remove it";
         let Some(previous) = rules.previous.as_ref().map(|it| &it.scope) else { return };
         let is_former = |part: &&Identity| identities(&rules.scope).all(|own| own != *part);
-        if let Some(identity) = identities(previous).filter(is_former).find(|it| is_renewed(it)) {
+        if let Some(identity) = identities(previous).filter(is_former).find(|it| it.is_renewed()) {
             let text = format!(
                 "a retry finds a key from before the change only if {} was not renewed; {WAIT}",
                 shown(identity)
@@ -172,7 +198,7 @@ impl RouteWarnings<'_, '_> {
     }
 
     /// Adds how to change the scope of a used ledger. Otherwise a retry would miss each stored key.
-    fn refuse_scope(&mut self, rules: &Protection, name: Name, text: &str) {
+    fn refuse_scope(&mut self, rules: &Protection, facts: &[Fact], subject: &str, text: &str) {
         let step = if rules.previous.is_some() {
             "Change the scope only after the change that is under way has ended".to_owned()
         } else {
@@ -182,7 +208,7 @@ impl RouteWarnings<'_, '_> {
             )
         };
         let text = format!("{text}. {step} (docs/operations/change-a-scope-or-secret.md)");
-        self.refuse(name, &["scope"], &text);
+        self.all.refuse_unless(facts, subject, &[self.section, &["scope"]].concat(), &text);
     }
 }
 
@@ -194,6 +220,12 @@ fn cure_of_renewal(identity: &Identity, rules: &Protection) -> String {
     }
     let header = match identity {
         Identity::Header(name) if name == AUTHORIZATION => String::new(),
+        Identity::Header(name) if name != COOKIE && identity.role() == Role::PerTry => {
+            return format!(
+                "let a `verifier` with `forward_auth` name the caller, or see \
+                 {OTHERS}#tokens-that-the-gateway-cant-verify"
+            );
+        }
         Identity::Header(name) if name != COOKIE => format!(", header: {name}"),
         Identity::Header(_)
         | Identity::Cookie(_)
@@ -206,7 +238,8 @@ fn cure_of_renewal(identity: &Identity, rules: &Protection) -> String {
         }
     };
     // Without its other parts, the scope could join callers that it now separates.
-    let others = rules.scope.parts().iter().filter(|part| !is_renewed(&part.identity));
+    let is_kept = |part: &&ScopePart| part.identity != *identity && !part.identity.is_renewed();
+    let others = rules.scope.parts().iter().filter(is_kept);
     let scope: Vec<_> =
         ["claim:sub".to_owned()].into_iter().chain(others.map(ToString::to_string)).collect();
     format!(
@@ -221,12 +254,6 @@ fn identities(scope: &CallerRule) -> impl Iterator<Item = &Identity> {
     scope.parts().iter().map(|part| &part.identity)
 }
 
-/// Whether each request has such a part. It has at least one part, even if all are optional.
-fn always_has(scope: &CallerRule, is_such: impl Fn(&Identity) -> bool) -> bool {
-    identities(scope).all(&is_such)
-        || scope.parts().iter().any(|part| !part.is_optional && is_such(&part.identity))
-}
-
 fn shown(identity: &Identity) -> String {
     match identity.cookie() {
         Some(cookie) => format!("the cookie `{}`", cookie.name()),
@@ -234,50 +261,19 @@ fn shown(identity: &Identity) -> String {
     }
 }
 
-/// Whether this is the header in which the verifier finds its token.
-fn has_token(identity: &Identity, proof: Option<&Proof<'_>>) -> bool {
-    let Some(Proof::Token { header: Some(header), .. }) = proof else { return false };
-    matches!(identity, Identity::Header(name) if name == *header)
+/// Whether the client chooses its value.
+fn is_sent(identity: &Identity) -> bool {
+    matches!(identity, Identity::Header(_) | Identity::Cookie(_))
 }
 
-/// Whether a caller can't choose this part, and others don't have it.
-fn is_verified(identity: &Identity) -> bool {
-    matches!(identity, Identity::Certificate(_))
-        || identity.claim().is_some_and(|it| !is_common(it))
+/// A name like `X-User-Key` can also be that of a login's token.
+fn names_account(identity: &Identity) -> bool {
+    identity.role() == Role::Account && !identity.is_credential()
 }
 
-fn is_common(claim: &str) -> bool {
-    let first = claim.strip_prefix('/').and_then(|steps| steps.split('/').next());
-    COMMON_CLAIMS.contains(&first.unwrap_or(claim))
-}
-
-fn is_renewed(identity: &Identity) -> bool {
-    match identity {
-        Identity::Header(name) => RENEWED.iter().any(|part| name.as_str().contains(part)),
-        Identity::Cookie(cookie) => {
-            let name = cookie.name().to_ascii_lowercase();
-            // Rails, Laravel and Flask give such a cookie a new value with each response.
-            let is_rewritten = name.split(['_', '-', '.']).next_back() == Some("session");
-            is_rewritten || name.contains("token") || name.contains("jwt")
-        }
-        Identity::Claim(_) | Identity::Certificate(_) => false,
-    }
-}
-
-fn is_descriptive(identity: &Identity) -> bool {
-    match identity {
-        Identity::Header(name) => {
-            name.as_str().starts_with("x-forwarded-") || DESCRIPTIVE.contains(&name.as_str())
-        }
-        Identity::Cookie(cookie) => {
-            let name = cookie.name().to_ascii_lowercase();
-            name.split(['_', '-', '.']).any(|word| PUBLIC_COOKIES.contains(&word))
-        }
-        Identity::Claim(_) | Identity::Certificate(_) => false,
-    }
-}
-
-/// Whether a part of a scope, as the file has it, names a token or a session.
-fn is_short_lived(part: &str) -> bool {
-    RENEWED.iter().any(|word| part.contains(word)) || part.ends_with("claim:sid")
+/// Also holds for the header in which the verifier finds its token.
+fn is_renewed(identity: &Identity, rules: &Protection) -> bool {
+    let token_header = rules.verifier.as_ref().and_then(|it| it.token_header());
+    identity.is_renewed()
+        || matches!(identity, Identity::Header(name) if Some(name) == token_header)
 }
