@@ -24,7 +24,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from harness import FRESH_HEADERS, PATIENCE, allow_errors, allowed_in, ask, run, until, with_allow
+from harness import FRESH_HEADERS, PATIENCE, allow_errors, ask, run, until
 
 CLIENTS = 8
 
@@ -34,18 +34,26 @@ PAUSE = 3
 # Only replays have the second header.
 UNEQUAL_HEADERS = FRESH_HEADERS | {"idempotency-expires", "idempotent-replayed"}
 
-CALLER = {"Host": "api.example.com", "Authorization": "Bearer shop-1"}
 BODY = b'{"amount": 5}'
 
-# The API loses its response to this key, before the upgrade.
-LOST_KEY = "lost"
+# Each key begins with the name of its route, and gets these headers.
+CALLERS = {
+    "charges": {"Authorization": "Bearer shop-1"},
+    "payouts": {"X-Auth": "shop-1"},
+    "shared": {"X-Api-Key": "app", "X-Tenant-Id": "acme", "X-Auth-Token": "ann"},
+    "receipts": {"X-Api-Key": "app", "X-Tenant-Id": "acme", "Authorization": "Bearer ann"},
+}
+
+# The API loses its first response to a key that has this word.
+LOST = "lost"
 
 ADMIN_TOKEN = uuid.uuid4().hex
 
-# A start needs `allow` for the scope, and for the admin address without a token.
+# The old release accepts this file. For the new one, each of the first two scopes needs its own line in `allow`.
 CONFIG = """\
+allow: [scope-authorization]
 listen: {{ address: "127.0.0.1:{port}" }}
-admin: {{ address: "{admin}" }}
+admin: {{ address: "{admin}", token: "{token}" }}
 ledger: {ledger}
 upstreams:
   payments: {{ endpoints: ["http://127.0.0.1:{api}"] }}
@@ -54,21 +62,42 @@ routes:
     match: {{ path_prefix: /v1/charges }}
     upstream: payments
     idempotency: {{ scope: [Authorization], namespace: charges }}
+  - name: payouts
+    match: {{ path_prefix: /v1/payouts }}
+    upstream: payments
+    idempotency: {{ scope: [X-Auth], namespace: payouts }}
+  - name: shared
+    match: {{ path_prefix: /v1/shared }}
+    upstream: payments
+    idempotency: {{ scope: [X-Api-Key], namespace: shared }}
+  - name: receipts
+    match: {{ path_prefix: /v1/receipts }}
+    upstream: payments
+    idempotency: {{ scope: [X-Api-Key], namespace: receipts, receipts: true }}
 """
 
 
+def request_of(key: str) -> tuple[str, dict[str, str]]:
+    """The path and the headers."""
+    route = key.partition(".")[0]
+    return f"/v1/{route}", CALLERS[route] | {"Host": "api.example.com", "Idempotency-Key": key}
+
+
 class Handler(http.server.BaseHTTPRequestHandler):
-    """Each execution has another response."""
+    """Each execution has another response. A receipt that it has seen gets that of its execution."""
 
     server: "Api"
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.runs.append((self.headers["Idempotency-Key"], self.headers["X-Request-Id"]))
-        if self.headers["Idempotency-Key"] == LOST_KEY:
-            return
+        key, receipt = self.headers["Idempotency-Key"], self.headers["Idempotency-Receipt"]
+        new_charge = str(uuid.uuid4())
+        charge = self.server.receipts.setdefault(receipt, new_charge) if receipt else new_charge
+        if charge == new_charge:
+            self.server.runs.append((key, self.headers["X-Request-Id"]))
+            if LOST in key:
+                return
         time.sleep(random.uniform(0.02, 0.06))
-        charge = str(uuid.uuid4())
         self.send_response_only(201)
         self.send_header("Location", f"/v1/charges/{charge}")
         self.send_header("Content-Length", str(len(charge)))
@@ -83,6 +112,7 @@ class Api(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", port), Handler)
         # The key and the request id of each execution.
         self.runs: list[tuple[str, str]] = []
+        self.receipts: dict[str, str] = {}
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -93,7 +123,9 @@ class Gateway:
         self.binary, self.config = str(folder / "oncegate"), folder / "oncegate.yaml"
         self.log = folder / "gateway.log"
         self.config.write_text(
-            CONFIG.format(port=port, admin=self.admin, ledger=ledger, api=api.server_port)
+            CONFIG.format(
+                port=port, admin=self.admin, token=ADMIN_TOKEN, ledger=ledger, api=api.server_port
+            )
         )
         # `old` or `new`, and empty during a replacement.
         self.version = ""
@@ -140,18 +172,9 @@ class Gateway:
         token = f"ONCEGATE_ADMIN_TOKEN={ADMIN_TOKEN}"
         return str(run("env", token, self.binary, *words, "--admin", f"http://{self.admin}"))
 
-    def add_admin_token(self) -> None:
-        """Cures the error `admin-without-token` as its text says, and removes that name."""
-        self.config.with_name("admin-token").write_text(f"{ADMIN_TOKEN}\n")
-        text = self.config.read_text()
-        text = text.replace("admin: { ", 'admin: { token: "${file:admin-token}", ')
-        self.config.write_text(with_allow(text, allowed_in(text) - {"admin-without-token"}))
-        self.command("reload")
-        assert ask(self.admin, "GET", "/api/v1/keys")[0].status == 401
-
-    def pay_lost_key(self) -> int:
-        headers = CALLER | {"Idempotency-Key": LOST_KEY}
-        return int(ask(f"127.0.0.1:{self.port}", "POST", "/v1/charges", headers, BODY)[0].status)
+    def pay(self, key: str) -> int:
+        path, headers = request_of(key)
+        return int(ask(f"127.0.0.1:{self.port}", "POST", path, headers, BODY)[0].status)
 
     def decide_lost_key(self) -> None:
         [key] = json.loads(self.command("keys", "list", "--state", "unknown", "--json"))["keys"]
@@ -196,10 +219,11 @@ class Connection:
 
     def send(self, key: str) -> Answer:
         request_id, version = str(uuid.uuid4()), self.gateway.version
-        headers = CALLER | {"Idempotency-Key": key, "X-Request-Id": request_id}
+        path, headers = request_of(key)
+        headers["X-Request-Id"] = request_id
         is_reused = self.http.sock is not None
         try:
-            self.http.request("POST", "/v1/charges", BODY, headers)
+            self.http.request("POST", path, BODY, headers)
             response = self.http.getresponse()
         except ConnectionError:
             if not is_reused:
@@ -225,7 +249,7 @@ def client(
     keys = []
     with ThreadPoolExecutor(len(connections)) as pool:
         while not end.is_set():
-            keys.append(str(uuid.uuid4()))
+            keys.append(f"{random.choice([*CALLERS])}.{uuid.uuid4()}")
             random.shuffle(connections)
             list(pool.map(Connection.pay, connections, [keys[-1], keys[-1], random.choice(keys)]))
 
@@ -238,22 +262,22 @@ def replay_all(gateway: Gateway, results: Results, keys: set[str]) -> None:
 
 def steps(gateways: list[Gateway], old: str, new: str) -> Iterator[None]:
     """Takes the changelog's steps, and yields after each replacement or reload."""
-    assert gateways[0].pay_lost_key() == 502
+    lost, before, after = f"charges.{LOST}", f"receipts.{LOST}-before", f"receipts.{LOST}-after"
+    assert [gateways[0].pay(key) for key in (lost, before)] == [502, 502]
     for gateway in gateways:
         gateway.prepare(new)
         # The old release must survive a restart before its upgrade.
         run(old, "check", "--config", gateway.config)
     for gateway in gateways:
         gateway.install("new", new)
-        assert gateway.pay_lost_key() == 409
+        # Each release resends a key that the other has left unknown.
+        assert [gateway.pay(key) for key in (lost, before)] == [409, 201]
         yield
-    # The scope needs no cure, because the credential of these clients never changes.
-    for gateway in gateways:
-        gateway.add_admin_token()
-    yield
     gateways[0].decide_lost_key()
+    assert gateways[-1].pay(after) == 502
     for gateway in gateways:
         gateway.install("old", old)
+        assert gateway.pay(after) == 201
         yield
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Upgrades three gateways one by one under load, and rolls them back. Run it before a release, with the binary of the
-# previous one. It takes the steps of docs/operations/rollout-and-upgrades.md and of the changelog, with a file that has
-# `scope: [Authorization]` and no admin token. If the changelog gets a new step, add it to `steps` in upgrade.py.
+# previous one. It takes the steps of docs/operations/rollout-and-upgrades.md and of the changelog, with a file whose
+# scopes need statements, and with resends by receipts across both changes. If the changelog gets a new step, add it to `steps` in upgrade.py.
 #
 # Then it sends requests that have an alias to both releases, in turn and at once. An embedded ledger has only one
 # gateway, so it gets them only in turn.
