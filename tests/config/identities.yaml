@@ -7,8 +7,13 @@ routes:
   - name: charges
     match: { path_prefix: /v1/charges }
     upstream: payments
-    idempotency: { scope: [X-Api-Key, X-Forwarded-For], namespace: charges }
+    idempotency: { scope: [X-Api-Key], namespace: charges }
   - name: refunds
     match: { path_prefix: /v1/refunds }
     upstream: payments
-    idempotency: { scope: [Cookie, X-Real-IP, Host], namespace: refunds }
+    idempotency: { scope: [Cookie, X-Real-IP], namespace: refunds }
+  - name: payouts
+    match: { path_prefix: /v1/payouts }
+    upstream: payments
+    idempotency: { scope: [Private-Merchant-Id], namespace: payouts, mode: watch }
+allow: [scope-authorization/payments:cookie, scope-authorization/payments:+x-real-ip]

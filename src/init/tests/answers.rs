@@ -106,7 +106,7 @@ fn a_caller_is_understood_or_refused_without_its_credential() {
         ("header:X-Apikey", Some("X-Apikey")),
         ("-H 'Authorization: Bearer horse'", Some("Authorization")),
         ("Cookie: connect.sid=horse", Some("cookie:connect.sid")),
-        ("optional:cookie:'sid'", Some("optional:cookie:connect.sid")),
+        ("optional:cookie:'connect.sid'", Some("optional:cookie:connect.sid")),
         ("Cookie: a=horse; b=2", None),
         ("Bearer horse", None),
         ("X-Apikey=horse", None),

@@ -177,7 +177,10 @@ impl Sources<'_> {
         let caller = settings.limited(payer.scope);
         let own = own_recipe(&subject, settings, &settings.scope);
         let recipe = own.as_ref().unwrap_or(&settings.recipe);
-        let once = subject.with_one_authorization(recipe).map(Arc::new);
+        // No receipt depends on the headers that name a user, so each of their values counts once.
+        let of_user = own.as_ref().filter(|_| settings.receipts.is_none());
+        let plain = of_user.and_then(|own| subject.without_repeats(&own.headers));
+        let once = plain.or_else(|| subject.with_one_authorization(recipe)).map(Arc::new);
         let (fingerprint, is_by_bytes) =
             fingerprint_or_bytes(once.as_ref().unwrap_or(&subject), recipe, caller, threads).await;
         (Id { id, key, subject, fingerprint }, is_by_bytes)
@@ -205,7 +208,7 @@ impl Sources<'_> {
         if let Some(headers) = without_repeats(&subject.headers, settings) {
             Arc::make_mut(&mut plain_subject).headers = headers;
         }
-        if let Some(once) = plain_subject.with_plain_authorization() {
+        if let Some(once) = plain_subject.without_repeats(&[header::AUTHORIZATION]) {
             plain_subject = Arc::new(once);
         }
         let as_sent = Payer { plain: None, ..payer.clone() };
@@ -228,7 +231,8 @@ impl Sources<'_> {
             rewritten = rewrite(&sent.subject, scope, self.threads, spell).await;
         }
         // Such an id can contain `Authorization`, even if the scope doesn't.
-        let once = rewritten.as_ref().unwrap_or(&sent.subject).with_plain_authorization();
+        let once =
+            rewritten.as_ref().unwrap_or(&sent.subject).without_repeats(&[header::AUTHORIZATION]);
         let mut plain = None;
         if let Some(subject) = once.map(Arc::new).or(rewritten) {
             let id;
