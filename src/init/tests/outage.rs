@@ -8,7 +8,7 @@ use super::{
     recipes::{load, talk},
 };
 
-const KEYS: &str = "--path /pay --caller X-Auth";
+const KEYS: &str = "--path /pay --caller X-Apikey";
 const BANK: &str = "--openapi tests/openapi/bank.json";
 const HEALTH: &str = "Which path has your API's health check?";
 
@@ -19,8 +19,8 @@ fn no_file_repeats_a_default_for_a_slow_or_failing_api() {
         &format!("{KEYS} --api-keeps-keys 1d"),
         &format!("{KEYS} --receipts"),
         ORDER,
-        &format!("{BANK} --caller X-Auth"),
-        "--recipe form --path /pay --caller cookie:sid",
+        &format!("{BANK} --caller X-Apikey"),
+        "--recipe form --path /pay --caller cookie:connect.sid",
         &format!("--recipe watch {KEYS}"),
         "--path /events --webhook stripe",
         "--recipe stripe",
@@ -39,7 +39,7 @@ fn no_file_repeats_a_default_for_a_slow_or_failing_api() {
 fn resends_end_before_the_api_forgets_a_key() {
     for (kept, within) in [("24h", "23h"), ("1h", "57m"), ("5m", "3m"), ("7d", "6d"), ("52w", "6d")]
     {
-        for flags in [KEYS, &format!("{BANK} --caller X-Auth --expect-continue")] {
+        for flags in [KEYS, &format!("{BANK} --caller X-Apikey --expect-continue")] {
             let text = typed(&format!("{flags} --api-keeps-keys {kept}"), &[]);
             assert_has(&text, &["note: you guarantee"]);
             // One of the bank's keys is in the body, and the API must read it from there.
@@ -78,7 +78,7 @@ fn the_guarantee_is_refused_if_it_is_unclear_or_cannot_hold() {
 
 #[test]
 fn the_guarantee_and_its_duration_are_never_a_default_answer() {
-    let answered = |lines: &[&str]| init("--path /pay", &[&["", "X-Auth"], lines].concat());
+    let answered = |lines: &[&str]| init("--path /pay", &[&["", "X-Apikey"], lines].concat());
     let wanted = init(&format!("{KEYS} --api-keeps-keys 2h"), &[]);
     assert_eq!(answered(&["keys", "", "2", "2h"]), wanted);
     assert_has(&answered(&["keys", ""]), &["--api-keeps-keys is missing"]);
@@ -94,7 +94,7 @@ fn only_a_dialogue_asks_for_the_health_check() {
         ("--path /pay", &["", "", ""][..]),
         (&format!("--recipe keys {KEYS}"), &["", "", "", ""]),
         (ORDER, &["", ""]),
-        (BANK, &["header", "X-Auth", ""]),
+        (BANK, &["header", "X-Apikey", ""]),
     ] {
         let with_flag = &format!("{flags} --health /up");
         let text = init(flags, &[lines, &["up", "'/up'"]].concat());
@@ -118,8 +118,8 @@ fn doctor_is_a_next_step_whenever_a_health_check_is_written() {
         &format!("{KEYS} --receipts"),
         &format!("{KEYS} --for docker"),
         &format!("{KEYS} --for helm"),
-        &format!("{BANK} --caller X-Auth"),
-        "--recipe form --path /pay --caller cookie:sid",
+        &format!("{BANK} --caller X-Apikey"),
+        "--recipe form --path /pay --caller cookie:connect.sid",
     ] {
         let steps = |flags: &str| typed(flags, &[]).matches(STEP).count();
         assert_eq!([steps(flags), steps(&format!("{flags} --health /up"))], [0, 1], "{flags}");
@@ -131,7 +131,7 @@ fn doctor_is_a_next_step_whenever_a_health_check_is_written() {
 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("old.yaml");
-    fs::write(&file, portable("--path /old --caller X-Auth")).unwrap();
+    fs::write(&file, portable("--path /old --caller X-Apikey")).unwrap();
     let flags = format!("--recipe keys {KEYS} --upstream http://127.0.0.1:9001 --health /up");
     assert_has(&talk(&file, &flags, &[]).1.unwrap(), &[STEP]);
 }
@@ -142,7 +142,7 @@ fn each_load_balancer_that_we_show_outwaits_the_file() {
         let rest = text.split_once(name).unwrap_or_else(|| panic!("{name}")).1;
         rest.split(|it: char| !it.is_ascii_digit()).next().unwrap().parse().unwrap()
     };
-    let text = init("--recipe order --path /pay --order form:id --caller X-Auth", &[]);
+    let text = init("--recipe order --path /pay --order form:id --caller X-Apikey", &[]);
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("new.yaml");
     fs::write(&file, portable(KEYS)).unwrap();

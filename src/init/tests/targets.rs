@@ -13,7 +13,8 @@ use clap::Parser;
 use super::{Command, FOLDER, run};
 
 const KEYS: &str = "--recipe keys --path /pay --caller X-Api-Key";
-const FORM: &str = "--recipe form --path /pay --caller cookie:sid --upstream http://api.test";
+const FORM: &str =
+    "--recipe form --path /pay --caller cookie:connect.sid --upstream http://api.test";
 
 /// Returns the questions, then the output or the error, and then the file.
 fn init_in(folder: &Path, flags: &str, typed: &[&str]) -> String {
@@ -47,8 +48,8 @@ fn each_stop_timeout_outlasts_the_slowest_call() {
         after(include_str!("../../../examples/compose/compose.yaml"), "stop_grace_period: "),
     ];
     for recipe in [
-        "keys --upstream http://api.test --path /pay --caller X-Auth",
-        "order --upstream http://api.test --path /pay --caller X-Auth --order /id",
+        "keys --upstream http://api.test --path /pay --caller X-Apikey",
+        "order --upstream http://api.test --path /pay --caller X-Apikey --order /id",
         "stripe",
         "stripe-order",
         "stripe-order --path /v1/refunds",
@@ -62,14 +63,7 @@ fn each_stop_timeout_outlasts_the_slowest_call() {
     }
     // The chart computes the grace period from this.
     let values = include_str!("../../../charts/oncegate/values.yaml");
-    assert_eq!(
-        after(
-            values,
-            "
-  drain_timeout: "
-        ),
-        90
-    );
+    assert_eq!(after(values, "\n  drain_timeout: "), 90);
 }
 
 #[test]
