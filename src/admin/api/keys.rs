@@ -150,6 +150,9 @@ async fn find(api: &Api, name: &KeyName) -> Result<(KeyId, Option<Entry>), Probl
     else {
         return Ok((key, None));
     };
+    if !entry.has_note(NoteKind::NextHop) {
+        return Ok((key, Some(entry)));
+    }
     // An alias shows its key, whose hops come first. If a hop has another spelling, its alias leads to it.
     let first = if Some(entry.key) == previous { key } else { entry.key };
     let plain = api.directory.plain_name(name);
@@ -158,12 +161,12 @@ async fn find(api: &Api, name: &KeyName) -> Result<(KeyId, Option<Entry>), Probl
     let starts: Vec<_> = [previous, Some(first)].into_iter().chain(aliases).flatten().collect();
     // After a redirect, the last hop has the outcome of the operation.
     for before in 0..KeyId::MAX_HOPS {
-        if !entry.has_note(NoteKind::NextHop) {
-            break;
-        }
         let hops = starts.iter().filter_map(|start| start.hops().nth(before)).collect();
         let Some(next) = show_first(api, hops).await? else { break };
         entry = next;
+        if !entry.has_note(NoteKind::NextHop) {
+            break;
+        }
     }
     Ok((key, Some(entry)))
 }
