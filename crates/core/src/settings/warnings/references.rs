@@ -37,7 +37,7 @@ impl Warnings<'_> {
                     // The cure moves the old text here.
                     ["previous_key_secret"] => self.warn(Name::PlainReference, path, KEEP_TEXT),
                     _ if is_whole => {
-                        self.refuse_subject(Name::PlainReference, field, path, PLAIN_TEXT)
+                        self.refuse_subject(Name::PlainReference, field, path, PLAIN_TEXT);
                     }
                     _ => self.warn(Name::PlainReference, path, PLAIN_TEXT),
                 }
