@@ -12,7 +12,7 @@ use super::{
     contention::Contention,
     erasures::known::Erasures,
     heap::Heap,
-    hints::{ListedHints, order::UnknownSince, pending::PendingHints},
+    hints::{listed::ListedHints, order::UnknownSince, pending::PendingHints},
     paths::Layout,
     records::Records,
     session::{
