@@ -3,11 +3,12 @@
 use std::{
     cmp::Reverse,
     collections::{HashMap, HashSet},
+    time::Duration,
 };
 
 use oncegate_core::{
     domain::{Clock, KeyId, Timestamp},
-    telemetry::Census,
+    telemetry::{Census, noted},
 };
 use oncegate_ledger::{Entry, KeyState, LedgerError};
 
@@ -30,6 +31,12 @@ const AWAITING: usize = 6;
 /// And this many of all keys, in turn.
 const ANY: usize = 3;
 
+/// While clients use up their attempts, it reads this many more that await a retry.
+const CATCH_UP: usize = 1000;
+
+/// An event of this gateway can come shortly before the write that it leads to, or during a read.
+const EVENT_MARGIN: Duration = Duration::from_secs(1);
+
 /// What [`Operator::show`](oncegate_ledger::Operator::show) has returned for an id.
 pub(super) type Read = Result<Option<Entry>, LedgerError>;
 
@@ -38,6 +45,9 @@ pub(crate) struct KnownKeys {
     keys: HashMap<KeyId, Known>,
     /// Counts the reads, which gives them an order.
     reads: u64,
+    /// The last read that has shown a further one of a limited number of attempts. Clients are retrying then, also
+    /// at other gateways, so each earlier read may be outdated.
+    last_change: u64,
     /// Whether the last look has left new keys for the next one.
     pub(super) has_unread: bool,
 }
@@ -46,6 +56,7 @@ pub(crate) struct KnownKeys {
 struct Known {
     /// The number of its last read.
     read: u64,
+    read_at: Timestamp,
     kind: Kind,
     /// The time of its last attempt, if it awaited a retry at the last count.
     awaits_since: Option<Timestamp>,
@@ -79,7 +90,18 @@ impl KnownKeys {
         if self.keys.len() <= FEW {
             return self.keys.keys().copied().collect();
         }
-        let mut slice = Vec::new();
+        let is_outdated = |id: &KeyId, known: &Known| {
+            let has_news = || {
+                noted(id)
+                    .1
+                    .last()
+                    .is_some_and(|event| event.at().after(EVENT_MARGIN) >= known.read_at)
+            };
+            known.awaits_since.is_some() && (known.read < self.last_change || has_news())
+        };
+        let mut outdated: Vec<_> = self.keys.iter().filter(|it| is_outdated(it.0, it.1)).collect();
+        outdated.sort_unstable_by_key(|(_, known)| known.read);
+        let mut slice: Vec<_> = outdated.iter().take(CATCH_UP).map(|(id, _)| **id).collect();
         self.add(&mut slice, LATEST, |known| known.awaits_since.map(Reverse));
         self.add(&mut slice, AWAITING, |known| known.awaits_since.map(|_| known.read));
         self.add(&mut slice, ANY, |known| Some(known.read));
@@ -89,7 +111,8 @@ impl KnownKeys {
     /// Adds the `count` keys with the lowest `rank` that are not in `slice` yet.
     fn add<R: Ord>(&self, slice: &mut Vec<KeyId>, count: usize, rank: fn(&Known) -> Option<R>) {
         let ranked = self.keys.iter().filter_map(|(id, known)| Some((rank(known)?, *id)));
-        let mut ranked: Vec<_> = ranked.filter(|(_, id)| !slice.contains(id)).collect();
+        let chosen: HashSet<_> = slice.iter().collect();
+        let mut ranked: Vec<_> = ranked.filter(|(_, id)| !chosen.contains(id)).collect();
         if ranked.len() > count {
             ranked.select_nth_unstable(count);
         }
@@ -99,6 +122,13 @@ impl KnownKeys {
     /// Notes what a read of `id` has shown. Returns false if the ledger has counted a key that isn't unknown.
     pub(super) fn learn(&mut self, id: KeyId, read: Read) -> bool {
         let earlier = self.keys.remove(&id);
+        self.reads += 1;
+        if let (Some(earlier), Ok(Some(entry))) = (&earlier, &read)
+            && earlier.awaits_since.is_some()
+            && earlier.kind.has_used_attempt(entry)
+        {
+            self.last_change = self.reads;
+        }
         let kind = match read {
             Ok(Some(entry)) if entry.key != id => Kind::Alias,
             Ok(Some(entry)) if entry.state == KeyState::Unknown => Kind::of(entry),
@@ -110,8 +140,8 @@ impl KnownKeys {
                 None => return true,
             },
         };
-        self.reads += 1;
-        self.keys.insert(id, Known { read: self.reads, kind, awaits_since: None });
+        let (read, read_at) = (self.reads, Clock::system().wall());
+        self.keys.insert(id, Known { read, read_at, kind, awaits_since: None });
         true
     }
 
@@ -151,6 +181,13 @@ impl Kind {
             return Self::Undecided;
         }
         Self::Marked(Box::new(Entry { request: None, ..entry }))
+    }
+
+    /// Whether the key is `now` closer to the end of its attempts.
+    fn has_used_attempt(&self, now: &Entry) -> bool {
+        let Self::Marked(earlier) = self else { return false };
+        let limit = now.annex().resend.as_ref().and_then(|mark| mark.limit);
+        now.attempt != earlier.attempt && limit.is_some_and(|limit| limit.max != u32::MAX)
     }
 }
 

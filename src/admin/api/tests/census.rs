@@ -161,6 +161,24 @@ async fn many_unknown_keys_cost_few_requests_and_a_new_one_is_counted_within_ten
 }
 
 #[tokio::test(start_paused = true)]
+async fn keys_that_use_up_their_attempts_are_counted_within_ten_seconds() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _local = metrics::set_default_local_recorder(&recorder);
+    let world @ (_, clock) = &servers();
+    let (elected, other) = (Gateway::open(world, 0).await, Gateway::open(world, 1).await);
+    let payments = |step| (0..200).step_by(step).map(|number| payment(number, Some(2), clock));
+    other.lose(payments(1)).await;
+    let _reporting = elected.report();
+    sleep(30 * SECOND).await;
+    assert_gauges(&recorder, 0, 200);
+
+    other.lose(payments(5)).await;
+
+    sleep(10 * SECOND).await;
+    assert_gauges(&recorder, 40, 160);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_status_of_a_gateway_that_is_not_elected_is_right_and_cheap() {
     let world @ (_, clock) = &servers();
     let elected = Gateway::open(world, 0).await;
