@@ -27,7 +27,8 @@ values.yaml, so this file repeats the samples.
   {{- /* A reference can stand for any name. */ -}}
   {{- $used = or $used (regexMatch "^payments$|\\$\\{" (toString .upstream)) -}}
 {{- end -}}
-{{- if and (not $used) (deepEqual $config.upstreams.payments $payments) -}}
+{{- /* `--reuse-values` can bring a sample with a timeout. */ -}}
+{{- if and (not $used) (deepEqual (omit ($config.upstreams.payments | default dict) "request_timeout") $payments) -}}
   {{- $_ := unset $config.upstreams "payments" -}}
 {{- end -}}
 {{- $_ := set $config "drain_timeout" (include "oncegate.drainTimeout" .) -}}
