@@ -47,13 +47,20 @@ pub(super) fn line(text: &str) -> Result<String, String> {
 /// because its report would miss each duplicate that protection misses.
 pub(super) fn get(
     draft: &Draft<'_>,
+    is_watched: bool,
     findings_with: impl Fn(&[Allowed]) -> Result<Findings, InitError>,
 ) -> Result<Vec<Allowed>, InitError> {
+    let findings_with = |allowed: &[Allowed]| {
+        findings_with(allowed)
+            .map(|findings| if is_watched { findings.spelled_out() } else { findings })
+    };
     let first = findings_with(&[])?;
     let (mut findings, mut allowed) = (first.clone(), Vec::new());
     let mut flags: Vec<_> = draft.arguments.allow.iter().collect();
     // A statement about a secret changes what the other parts of its scope need.
-    while let Some((flag, given)) = flags.iter().find_map(|it| Some((*it, findings.meaning(it)?))) {
+    while let Some((flag, given)) =
+        flags.iter().find_map(|it| Some((*it, findings.meaning(it).or_else(|| first.meaning(it))?)))
+    {
         flags.retain(|other| *other != flag);
         allowed.push(given);
         findings = findings_with(&allowed)?;
@@ -69,7 +76,7 @@ pub(super) fn get(
     }
     while let Some(danger) = findings.dangers.first() {
         let Some(stated) = ask_for(danger, &token_cure::explain(danger, draft), draft.ask)? else {
-            let refusals = findings.dangers.iter().map(|it| first.refusal(it, draft));
+            let refusals = findings.dangers.iter().map(|it| findings.refusal(it, &first, draft));
             return Err(InitError::Dangerous(refusals.collect::<Vec<_>>().join("\n\n")));
         };
         allowed.push(stated);
@@ -100,6 +107,17 @@ impl Findings {
         Self { dangers, warnings }
     }
 
+    /// Makes each statement spell its subject out. A shorter line for a watched route would cover a protected one
+    /// that comes later, because only that needs it.
+    fn spelled_out(mut self) -> Self {
+        for Danger { subject, statements, .. } in &mut self.dangers {
+            for statement in statements.iter_mut().filter(|_| subject.upstream.is_some()) {
+                statement.line = subject.line(statement.name);
+            }
+        }
+        self
+    }
+
     fn statements(&self) -> impl Iterator<Item = (&Danger, &Statement)> {
         let all = self.dangers.iter();
         all.flat_map(|danger| danger.statements.iter().map(move |it| (danger, it)))
@@ -128,11 +146,14 @@ impl Findings {
         }
     }
 
-    /// What is wrong, its cure, and the flag for each statement.
-    fn refusal(&self, danger: &Danger, draft: &Draft<'_>) -> String {
+    /// What is wrong, its cure, and the flag for each statement. The next run reads its flags with the `first`
+    /// findings, so a plain name must fit those, too.
+    fn refusal(&self, danger: &Danger, first: &Self, draft: &Draft<'_>) -> String {
         let mut refusal = token_cure::explain(danger, draft);
         refusal.extend(danger.statements.iter().map(|Statement { name, fact, .. }| {
-            format!("\nIf {fact}, add `{FLAG} {}` instead.", shell_word(&self.flag(danger, *name)))
+            let flag = Some(self.flag(danger, *name)).filter(|it| *it == first.flag(danger, *name));
+            let flag = shell_word(&flag.unwrap_or_else(|| danger.subject.line(*name)));
+            format!("\nIf {fact}, add `{FLAG} {flag}` instead.")
         }));
         refusal
     }

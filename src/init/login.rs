@@ -331,7 +331,7 @@ pub(super) fn can_have_jwt(header: &HeaderName) -> bool {
     header != AUTHORIZATION
         && match identity.role() {
             Role::Login => true,
-            Role::Unknown => identity.is_renewed() || identity.is_credential(),
+            Role::Unknown => identity.is_renewed(),
             Role::Verified | Role::ConstantSecret | Role::Account | Role::PerTry => false,
         }
 }

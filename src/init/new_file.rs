@@ -65,7 +65,8 @@ pub(super) fn write(
     };
     let load = |text: &str| load(file, text, environment);
     let text = &token::add(text, is_production, arguments.target);
-    let allowed = consent::get(draft, |allowed| {
+    let is_watched = next.is_shadow() || mode::protected(text) != *text;
+    let allowed = consent::get(draft, is_watched, |allowed| {
         // The file only loads with its secrets. But Ctrl-C at a question must leave none behind.
         let _trial_secrets = create_secrets()?;
         Ok(findings(load(&mode::protected(&with_allowed(text, allowed)))?, site))

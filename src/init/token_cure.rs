@@ -4,7 +4,10 @@ use http::{
     HeaderName,
     header::{AUTHORIZATION, COOKIE},
 };
-use oncegate_core::settings::{Danger, Name};
+use oncegate_core::{
+    domain::Role,
+    settings::{Danger, Name},
+};
 
 use super::{caller, cure, draft::Draft, login, shell::shell_word};
 
@@ -43,8 +46,15 @@ pub(super) fn explain(danger: &Danger, draft: &Draft<'_>) -> String {
     offer("for other logins:", "--forward-auth URL", "claim:X-Account-Id");
     // Strangers can guess an order, and a request without a key has no random part.
     let has_random_keys = ["key", "keyless"].iter().all(|it| draft.recipe.get(it).is_none());
-    if has_random_keys && !caller::has_cookie(&draft.caller) {
-        let headers: Vec<_> = parts.iter().map(|(_, part)| *part).collect();
+    let is_token = header == AUTHORIZATION
+        || login::can_have_jwt(&header)
+        || Role::of_header(&header) == Role::PerTry;
+    if is_token && has_random_keys && !caller::has_cookie(&draft.caller) {
+        let mut headers: Vec<_> = parts.iter().map(|(_, part)| *part).collect();
+        // Several users can share the token in another header.
+        if headers.iter().all(|name| AUTHORIZATION != *name) {
+            headers.push("Authorization");
+        }
         text += &without_verifier(token, &headers.join(", "));
     }
     text

@@ -81,7 +81,7 @@ pub(super) fn other_retries(file: &Setup, sent: &Routed<'_>) -> Vec<String> {
         let header = Identity::Header((*name).clone());
         sent.request.headers().contains_key(*name)
             && rules.scope.headers().all(|own| own != *name)
-            && (header.is_renewed() || header.role() == Role::Login)
+            && (header.is_renewed() || matches!(header.role(), Role::Login | Role::PerTry))
     };
     let tokens = recipe.iter().flat_map(|it| &it.headers).filter(is_token);
     let tokens: Vec<_> = tokens.map(|name| format!("`{}`", shown(name.as_str()))).collect();

@@ -64,6 +64,8 @@ fn only_a_known_constant_secret_and_the_account_beside_it_need_no_statement() {
         ("X-Api-Key, X-JWT", "scope-authorization"),
         ("X-Api-Key, User-Agent", "scope-authorization"),
         ("X-Api-Key, X-User-Key", "scope-authorization"),
+        ("X-Api-Key, X-Token-User", "scope-authorization"),
+        ("X-Api-Key, X-Identity", "scope-authorization"),
         ("X-SessionId", "scope-authorization"),
         ("Cookie", "scope-authorization"),
         ("'cookie:accessToken'", "scope-authorization"),
@@ -146,11 +148,12 @@ fn a_statement_covers_one_path_which_its_route_names() {
     let shop = route("shop", "path: /shops/1234/pay, methods: [POST]");
     let same = route("same", "path: /shops/1234/pay, methods: [PATCH]");
     assert_eq!(needed(&file(&[shop.clone(), same])), "path-id");
-    let orders = route("orders", "path: [/orders/5678/pay, /orders/9012/pay]");
-    assert_eq!(
-        needed(&file(&[shop, orders])),
-        "path-id/payments:shop path-id/payments:orders:1 path-id/payments:orders:2"
-    );
+    let orders = |paths| file(&[shop.clone(), route("orders", &format!("path: [{paths}]"))]);
+    let lines = needed(&orders("/orders/5678/pay, /pay"));
+    assert!(lines.starts_with("path-id/payments:shop path-id/payments:orders:"), "{lines}");
+    let lines = lines.replace(' ', ", ");
+    assert!(passes(&orders("/pay, /orders/5678/pay"), &lines));
+    assert!(!passes(&orders("/orders/9012/pay, /pay"), &lines));
 }
 
 #[test]
@@ -286,4 +289,26 @@ fn no_error_is_cut_off() {
     let lines = (0..250).map(|number| format!("path-pattern/payments:r{number}"));
     assert_eq!(report.names(), lines.collect::<Vec<_>>());
     assert_eq!(report.summary, "x.yaml: 250 errors");
+}
+
+#[test]
+fn a_plain_name_that_was_written_for_something_else_covers_no_rolling_cookie() {
+    let with_cookie =
+        |rules| with_route(&with_rules(rules), "payments", "scope: ['cookie:appSession']");
+    for (rules, allowed) in [
+        ("scope: [X-Api-Key], previous_scope: [Authorization]", "scope-authorization"),
+        ("scope: [X-Shopify-Access-Token], mode: bypass", "scope-authorization"),
+        ("scope: [X-Merchant-Id]", "scope-forgeable, scope-authorization/payments:x-merchant-id"),
+    ] {
+        assert!(!passes(&with_cookie(rules), allowed), "{rules}");
+    }
+}
+
+#[test]
+fn a_header_that_the_proxy_sets_vouches_for_no_account() {
+    let file = with_rules("scope: [X-Tenant-Id, X-Env]");
+    let of_proxy = "scope-forgeable/payments:x-env";
+    assert!(passes(&file, "scope-authorization"));
+    assert!(!passes(&file, "scope-forgeable") && !passes(&file, of_proxy));
+    assert!(passes(&file, &format!("{of_proxy}, scope-forgeable/payments:x-tenant-id")));
 }

@@ -8,6 +8,7 @@ use oncegate_tower::{
     idempotency::{Protection, section::warnings::RouteWarnings},
     routing::pattern::PathPattern,
 };
+use sha2::{Digest, Sha256};
 
 use super::methods::{form_without_post, methods};
 use crate::config::{
@@ -86,7 +87,7 @@ fn about_route<'a>(
             );
         }
         let mut refuse = |name, text: &str| {
-            let own = || path_subject(route, at);
+            let own = || path_subject(route, path);
             let subject = others.paths.entry((route.upstream, path.text())).or_insert_with(own);
             let item = ["routes", index, "match", route.matching.path_field(), &at.to_string()];
             warnings.refuse_subject(name, subject, item_or_field(warnings, &item), text);
@@ -151,12 +152,12 @@ fn item_or_field<'p>(warnings: &Warnings<'_>, item: &'p [&'p str; 5]) -> &'p [&'
     if warnings.has(item) { item } else { &item[..4] }
 }
 
-/// Names a path by its route and its place there. A line of `allow` has only one slash, and the path may come
-/// from the environment.
-fn path_subject(route: &Route, at: usize) -> String {
+/// Names a path by its route. A line of `allow` has only one slash, and the path may come from the environment.
+/// In a list, a short digest follows the path to another place.
+fn path_subject(route: &Route, path: &PathPattern) -> String {
     match route.matching.paths.len() {
         1 => route.name.clone(),
-        _ => format!("{}:{}", route.name, at + 1),
+        _ => format!("{}:{}", route.name, hex::encode(&Sha256::digest(path.text())[..3])),
     }
 }
 

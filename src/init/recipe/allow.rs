@@ -91,7 +91,7 @@ impl Merged {
         };
         let unseen = edited.stated.iter().filter(is_unseen).map(|it| &it.danger);
         let mut open = Vec::new();
-        for danger in edited.dangers.iter().chain(unseen).cloned().map(with_upstream) {
+        for danger in edited.dangers.iter().chain(unseen).map(|it| with_lasting_lines(it, old)) {
             let is_wanted = wanted.contains(&danger.usual().name.as_str());
             if let Some((ambiguous, line)) = earlier(&danger) {
                 self.all.retain(|it| *it != quoted(ambiguous));
@@ -100,6 +100,15 @@ impl Merged {
                 self.add(&danger.usual().line);
             } else {
                 open.push(danger);
+            }
+        }
+        // A watched route gets no error when its line becomes ambiguous.
+        for Stated { danger, name, line } in &old.stated {
+            let is_same = |it: &Danger| it.subject == danger.subject;
+            if !edited.dangers.iter().chain(edited.stated.iter().map(|it| &it.danger)).any(is_same)
+            {
+                self.all.retain(|it| *it != quoted(line));
+                self.add(&danger.subject.line(*name));
             }
         }
         for name in wanted {
@@ -121,11 +130,21 @@ impl Merged {
     }
 }
 
-/// A plain name would lose its effect with the next API that needs it.
-fn with_upstream(mut danger: Danger) -> Danger {
-    if let Some(upstream) = &danger.subject.upstream {
-        for statement in danger.statements.iter_mut().filter(|it| !it.line.contains('/')) {
-            statement.line.extend(["/", upstream]);
+/// A plain name would lose its effect with the next API that needs it. An upstream's would lose it when a watched
+/// route of the `old` file is switched.
+fn with_lasting_lines(danger: &Danger, old: &Setup) -> Danger {
+    let mut danger = danger.clone();
+    let Danger { subject, statements, .. } = &mut danger;
+    let Some(upstream) = &subject.upstream else { return danger };
+    for Statement { name, line, .. } in statements {
+        let is_rival = |it: &Stated| {
+            let other = &it.danger.subject;
+            it.name == *name && other.upstream == subject.upstream && other != subject
+        };
+        if old.stated.iter().any(is_rival) {
+            *line = subject.line(*name);
+        } else if !line.contains('/') {
+            line.extend(["/", upstream]);
         }
     }
     danger

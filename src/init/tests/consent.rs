@@ -206,6 +206,8 @@ fn a_statement_in_the_file_covers_no_header_of_a_later_route() {
         let stated = format!("{flags} --allow scope-authorization");
         follow(&file, &talk(&file, &stated, &[]).1.unwrap());
 
+        let switched = fs::read_to_string(&file).unwrap().replace("mode: watch", "mode: protect");
+        fs::write(&file, switched).unwrap();
         assert_eq!(load(&file).dangers.len(), 0, "{mode} {header}");
     }
 }
@@ -287,5 +289,31 @@ fn each_file_gets_a_token_and_a_second_one_keeps_that_of_the_first() {
             fs::read_to_string(folder.path().join("private/admin-token")).unwrap()
         });
         assert!(tokens[0].len() > 32 && tokens[0] == tokens[1]);
+    }
+}
+
+#[test]
+fn the_statement_for_a_watched_route_covers_no_protected_one_that_is_added_by_hand() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("new.yaml");
+    let flags = "--path /shop --caller X-Shopify-Access-Token --allow scope-authorization --shadow";
+    talk(&file, &format!("{API} {flags}"), &[]).1.unwrap();
+    let route = "  - { name: pay, match: { path: /pay }, upstream: api, idempotency: { scope: [Authorization] } }";
+    let text = fs::read_to_string(&file).unwrap();
+    fs::write(&file, text.replace("routes:\n", &format!("routes:\n{route}\n"))).unwrap();
+
+    assert_eq!(load(&file).dangers.len(), 1);
+}
+
+#[test]
+fn an_accounts_key_is_no_token_so_its_cure_names_neither_a_jwt_nor_none() {
+    for header in ["X-Tenant-Key", "X-App-Key"] {
+        let folder = tempfile::tempdir().unwrap();
+        let (file, flags) =
+            (folder.path().join("a.yaml"), format!("{API} --path /pay --caller {header}"));
+        let error = talk(&file, &flags, &[]).1.unwrap_err();
+        assert!(!error.contains("--caller none") && !error.contains("--issuer"), "{error}");
+        let verified = format!("{flags} --issuer https://id.test --audience a");
+        assert_has(&talk(&file, &verified, &[]).1.unwrap_err(), &["has no claim"]);
     }
 }

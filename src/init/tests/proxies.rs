@@ -97,15 +97,15 @@ fn a_wrong_flag_is_refused_before_the_first_question() {
 #[test]
 #[ignore = "is slow: run tests/run.sh"]
 fn a_caller_that_a_proxy_names_is_trusted_only_on_request() {
-    for caller in [
-        "--caller X-Forwarded-User",
-        "--caller header:x_forwarded_email",
-        "--caller header:Forwarded",
-        "--recipe watch --caller X-Shop,optional:X-Real-IP",
-        "--forward-auth http://127.0.0.1:1/who --caller claim:X-Id",
+    let both = "--allow scope-forgeable/api:x-shop --allow scope-forgeable/api:x-real-ip";
+    for (caller, allow) in [
+        ("--caller X-Forwarded-User", "--allow scope-forgeable"),
+        ("--caller header:x_forwarded_email", "--allow scope-forgeable"),
+        ("--caller header:Forwarded", "--allow scope-forgeable"),
+        ("--recipe watch --caller X-Shop,optional:X-Real-IP", both),
+        ("--forward-auth http://127.0.0.1:1/who --caller claim:X-Id", ""),
     ] {
         for (behind, wanted) in [("", ""), ("--behind 127.0.0.1", "127.0.0.1")] {
-            let allow = if caller.contains("claim:") { "" } else { "--allow scope-forgeable" };
             let (_, printed, trusted) =
                 trust(&format!("{LOCAL} --path /pay {caller} {behind} {allow}"), &[]);
             assert_eq!(trusted, wanted, "{caller}");

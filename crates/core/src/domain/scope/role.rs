@@ -54,80 +54,66 @@ const ACCOUNTS: [&str; 16] = [
 ];
 
 /// The same for the header of a user.
-const USERS: [&str; 11] = [
+const USERS: [&str; 13] = [
     "buyer",
     "consumer",
     "customer",
+    "email",
     "member",
     "partner",
     "payer",
     "principal",
+    "psu",
     "seller",
     "store",
     "team",
     "user",
 ];
 
-const ID_WORDS: [&str; 11] = [
-    "uuid",
+const ID_WORDS: [&str; 15] = [
+    "code",
+    "customid",
+    "domain",
     "guid",
     "id",
     "identifier",
-    "code",
-    "name",
-    "number",
     "key",
+    "login",
+    "name",
+    "no",
+    "number",
+    "ref",
+    "sid",
     "slug",
-    "domain",
-    "email",
+    "uuid",
 ];
 
 /// The same for the header of a login.
-const LOGINS: [&str; 7] =
-    ["auth", "authentication", "authorization", "bearer", "jwt", "session", "token"];
+const LOGINS: [&str; 9] = [
+    "assertion",
+    "auth",
+    "authentication",
+    "authorization",
+    "bearer",
+    "jwt",
+    "oidcdata",
+    "session",
+    "token",
+];
 
-/// Parts of the names of headers that can be new in each try.
-const PER_TRY: [&str; 40] = [
-    "antiforgery",
-    "appcheck",
-    "arkose",
-    "attest",
-    "authenticity",
-    "bottoken",
-    "captcha",
-    "cardtoken",
-    "challenge",
-    "clienttoken",
-    "cookie",
-    "correlation",
-    "csrf",
-    "device",
-    "dpop",
-    "formtoken",
-    "fraud",
-    "hmac",
-    "idempot",
-    "integrity",
-    "mfa",
-    "nonce",
-    "onetime",
-    "otp",
-    "paymenttoken",
-    "proof",
-    "requestid",
-    "requesttoken",
-    "retry",
-    "risk",
-    "signature",
-    "signed",
-    "singleuse",
-    "tfatoken",
-    "2fa",
-    "trace",
-    "turnstile",
-    "verification",
-    "waftoken",
-    "xsrf",
+/// These name a user, too, but with a token or with its claims.
+const IDENTITIES: [&str; 3] = ["identity", "principal", "userinfo"];
+
+/// Parts of the names of headers that can be new in each try: proofs, the tokens of forms and payments, and those
+/// of services against bots and fraud.
+#[rustfmt::skip]
+const PER_TRY: &[&str] = &[
+    "2fa", "altcha", "antiforgery", "appcheck", "arkose", "attest", "authenticity", "bottoken", "captcha",
+    "cardtoken", "castle", "challenge", "clienttoken", "cookie", "correlation", "csrf", "datadome", "device",
+    "dpop", "formtoken", "forter", "fraud", "geetest", "hmac", "idempot", "integrity", "kasada", "messageauth",
+    "mfa", "nonce", "onetime", "otp", "paymenttoken", "proof", "pxauth", "replay", "requestid", "requesttoken",
+    "retry", "risk", "signature", "signtoken", "singleuse", "tfatoken", "trace", "transactiontoken",
+    "turnstile", "txntoken", "vercel", "verification", "waftoken", "xsrf",
 ];
 
 /// Parts of the names of headers whose credential is usually short-lived.
@@ -156,21 +142,20 @@ impl Role {
         if is_usual(name) {
             return Self::Unknown;
         }
-        // `X-Tenant-Id`, `X_TENANT_ID` and `X-TenantId` are one name.
-        let plain = name.replace(['-', '_', '.'], "");
-        let ends_with = |ends: &[&str]| {
-            let stem = without_id(&plain);
-            ends.iter().any(|end| plain.ends_with(end) || stem.ends_with(end))
-        };
+        let plain = plain(name);
+        let ends_with = |ends: &[&str]| ends.iter().any(|end| plain.ends_with(end));
         let has = |parts: &[&str]| parts.iter().any(|part| plain.contains(part));
-        if has(&PER_TRY) {
-            Self::PerTry
-        } else if API_KEYS.iter().any(|end| plain.ends_with(end)) {
-            let is_constant = !has(&NO_API_KEYS) && !has_renewed_word(name);
-            if is_constant { Self::ConstantSecret } else { Self::Unknown }
-        } else if ends_with(&ACCOUNTS) || ends_with(&USERS) {
+        if ends_with(&IDENTITIES) && !has(PER_TRY) {
+            Self::Login
+        } else if is_id_of(&plain, &ACCOUNTS) || is_id_of(&plain, &USERS) || plain == "xuid" {
             Self::Account
-        } else if ends_with(&LOGINS) {
+        } else if has(PER_TRY) {
+            Self::PerTry
+        } else if ends_with(&API_KEYS) && has_renewed_word(name) {
+            Self::Login
+        } else if ends_with(&API_KEYS) && !has(&NO_API_KEYS) {
+            Self::ConstantSecret
+        } else if is_id_of(&plain, &LOGINS) {
             Self::Login
         } else {
             Self::Unknown
@@ -179,9 +164,9 @@ impl Role {
 
     /// Whether a header of this name chooses one of several accounts of a caller.
     pub fn chooses_account(header: &str) -> bool {
-        let plain = header.to_ascii_lowercase().replace(['-', '_', '.'], "");
+        let plain = plain(&header.to_ascii_lowercase());
         // `X-Merchant-Key` is rather a credential.
-        !plain.ends_with("key") && ACCOUNTS.iter().any(|end| without_id(&plain).ends_with(end))
+        !plain.ends_with("key") && is_id_of(&plain, &ACCOUNTS)
     }
 }
 
@@ -202,7 +187,7 @@ impl Identity {
     /// Whether this is known as a credential that clients renew.
     pub fn is_renewed(&self) -> bool {
         match self {
-            Self::Header(name) => has_renewed_word(name.as_str()) && self.role() != Role::Account,
+            Self::Header(name) => has_renewed_word(name.as_str()),
             Self::Cookie(cookie) => {
                 let name = cookie.name().to_ascii_lowercase();
                 // Rails, Laravel and Flask give such a cookie a new value with each response.
@@ -251,8 +236,16 @@ fn is_usual(name: &str) -> bool {
     ) || name.starts_with("sec-")
 }
 
-fn without_id(name: &str) -> &str {
-    ID_WORDS.iter().find_map(|word| name.strip_suffix(word)).unwrap_or(name)
+/// Makes one name of `x-tenant-id`, `x_tenant_id`, `x-tenantid` and `x-tenant-id-v2`.
+fn plain(name: &str) -> String {
+    let without_number = name.trim_end_matches(|it: char| it.is_ascii_digit());
+    without_number.strip_suffix("-v").unwrap_or(name).replace(['-', '_', '.'], "")
+}
+
+/// Whether a [`plain`] name ends with one of these `things`, and maybe with one of [`ID_WORDS`].
+fn is_id_of(name: &str, things: &[&str]) -> bool {
+    let mut stems = ID_WORDS.iter().filter_map(|word| name.strip_suffix(word)).chain([name]);
+    stems.any(|stem| things.iter().any(|thing| stem.ends_with(thing)))
 }
 
 fn has_renewed_word(name: &str) -> bool {
@@ -279,14 +272,16 @@ mod tests {
         let constant = "X-Api-Key apikey X_API_KEY X-Goog-Api-Key Ocp-Apim-Subscription-Key \
             X-Client-Secret cookie:sessionid cookie:PHPSESSID cookie:__Host-sessionid";
         let logins = "Authorization X-Auth X-Auth-Token PRIVATE-TOKEN X-SessionId X-User-Token \
-            X-Auth-Request-Access-Token cookie:appSession cookie:sid cookie:.AspNetCore.Cookies";
+            X-Auth-Request-Access-Token X-Auth-Token-V2 X-Session-Api-Key X-Jwt-Identity X-Userinfo \
+            Cf-Access-Jwt-Assertion X-MS-CLIENT-PRINCIPAL cookie:appSession cookie:sid cookie:.AspNetCore.Cookies";
         let accounts = "X-Tenant-Id X-TenantId X-Tenant-Key Stripe-Account X-Forwarded-User \
-            X-User-Email X-Org-Slug Private-Merchant-Id X-Shopify-Shop-Domain X-Session-User";
+            X-User-Email X-Org-Slug Private-Merchant-Id X-Shopify-Shop-Domain X-Session-User \
+            X-Forwarded-Email PSU-ID X-Uid X-Account-Sid X-Root-Project-Id X-Signed-In-User";
         let per_try = "Cookie DPoP X-CSRF-Token X_XSRF_TOKEN X-Recaptcha-Token X-Auth-Nonce \
             X-Auth-Signature RequestVerificationToken X-Merchant-Request-Id X-Amzn-Trace-Id \
-            CF-Turnstile-Token Idempotency-Token";
+            CF-Turnstile-Token Idempotency-Token X-Geetest-Token X-Px-Authorization Txn-Token";
         let unknown = "User-Agent X-User-Agent X-Auth-Timestamp X-Publishable-Api-Key X-App-Key \
-            X-Session-Api-Key X-Api-Key-Id X-Goog-IAP-JWT-Assertion Sec-Fetch-User cookie:user_id";
+            X-Api-Key-Id X-Message-Uuid Sec-Fetch-User cookie:user_id";
         for (names, expected) in [
             (constant, Role::ConstantSecret),
             (logins, Role::Login),

@@ -58,6 +58,8 @@ pub(super) struct Suspect {
     text: String,
     /// Whether its route is in `watch` or `bypass`.
     is_inactive: bool,
+    /// Unlike a bypassed route, a watched one may never have needed a statement.
+    is_watched: bool,
 }
 
 // === impl Danger ===
@@ -113,6 +115,7 @@ impl Warnings<'_> {
             field: self.field(path),
             text: text.to_owned(),
             is_inactive: matches!(mode, Some("watch" | "bypass")),
+            is_watched: mode == Some("watch"),
         });
     }
 
@@ -121,9 +124,16 @@ impl Warnings<'_> {
         self.allowed.has(&self.subject(subject, path).line(name))
     }
 
+    /// Whether `allow` has any line that could mean this `subject`.
+    pub fn may_be_stated(&self, name: Name, subject: &str, path: &[&str]) -> bool {
+        let whole_upstream = self.subject("", path).line(name);
+        [name.as_str(), &whole_upstream].iter().any(|line| self.allowed.has(line))
+            || self.is_stated(name, subject, path)
+    }
+
     /// Like [`Self::warn`], for a setting that writes out a risk which other routes can take unawares.
     ///
-    /// Recipes allow this warning by its plain name, so that is no statement about those routes.
+    /// The plain name allows this warning, so it is no statement about those routes.
     pub fn warn_of_written(&mut self, name: Name, path: &[&str], text: &str) {
         self.written.insert(name);
         self.warn(name, path, text);
@@ -139,11 +149,11 @@ impl Warnings<'_> {
     /// needs each line. Those of inactive routes become warnings.
     pub(super) fn dangers(&mut self) -> (Vec<Danger>, Vec<Stated>) {
         let suspects = std::mem::take(&mut self.suspects);
-        let now = self.subjects(&suspects.iter().filter(|it| !it.is_inactive));
+        let now = self.subjects(&suspects.iter().filter(|it| !it.is_watched));
         let after_switch = self.subjects(&suspects.iter());
         let (mut dangers, mut stated, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         for suspect in &suspects {
-            let subjects = if suspect.is_inactive { &after_switch } else { &now };
+            let subjects = if suspect.is_watched { &after_switch } else { &now };
             if let Some((name, line)) = self.statement_of(suspect, subjects) {
                 self.allowed.takes(&line);
                 if seen.insert((name, &suspect.subject)) {
@@ -172,13 +182,14 @@ impl Warnings<'_> {
         Danger { error, text: text.clone(), subject: subject.clone(), statements }
     }
 
-    /// The subjects that each name could mean. One that `allow` covers with another name is not among them.
+    /// The subjects that each name could mean. One that `allow` covers with its usual name can't be meant by another.
     fn subjects<'s>(&self, suspects: &(impl Iterator<Item = &'s Suspect> + Clone)) -> Subjects<'s> {
         let names = |suspect: &'s Suspect| suspect.facts.iter().map(|it| (it.0, &suspect.subject));
         let all = Subjects::of(suspects.clone().flat_map(names), &self.written);
         let open_names = |suspect: &'s Suspect| {
-            let stated = self.statement_of(suspect, &all).map(|(name, _)| name);
-            names(suspect).filter(move |(name, _)| stated.is_none_or(|stated| stated == *name))
+            let is_usual =
+                self.statement_of(suspect, &all).is_some_and(|it| it.0 == suspect.facts[0].0);
+            names(suspect).take(if is_usual { 1 } else { suspect.facts.len() })
         };
         Subjects::of(suspects.clone().flat_map(open_names), &self.written)
     }

@@ -96,8 +96,12 @@ impl RouteWarnings<'_, '_> {
         if !names_account(identity) {
             return if is_proven { Need::Constancy } else { Need::Proof };
         }
-        // Such a part needs a statement of its own, which makes it a proof.
-        let will_be_proof = |other: &Identity| is_sent(other) && !names_account(other);
+        // Such a part needs a statement of its own, and that about a secret also settles this one.
+        let will_be_proof = |other: &Identity| {
+            is_sent(other)
+                && !names_account(other)
+                && !self.all.may_be_stated(SET_BY_PROXY.0, other.as_str(), self.section)
+        };
         if is_proven || others.any(will_be_proof) { Need::Nothing } else { Need::Proof }
     }
 
@@ -193,7 +197,8 @@ impl RouteWarnings<'_, '_> {
                 "a retry finds a key from before the change only if {} was not renewed; {WAIT}",
                 shown(identity)
             );
-            self.warn(Name::ScopeAuthorization, &["previous_scope"], &text);
+            let path = [self.section, &["previous_scope"]].concat();
+            self.all.warn_of_written(Name::ScopeAuthorization, &path, &text);
         }
     }
 
