@@ -23,25 +23,28 @@ impl Protection {
         if !self.implies_authorization || self.receipts.is_some() {
             return Vec::new();
         }
-        let token_header = self.verifier.as_ref().and_then(|it| it.token_header());
-        let names_user = |name: &HeaderName| {
-            Some(name) == token_header
-                || matches!(
-                    Role::of_header(name),
-                    Role::Account | Role::Login | Role::ConstantSecret
-                )
-        };
-        let others = headers.keys().filter(|name| {
-            **name != self.header && **name != AUTHORIZATION && !self.is_in_each_id(name)
-        });
-        let mut names: Vec<_> = others
-            .filter(|name| names_user(name) && name.as_str().len() <= MAX_NAME_BYTES)
-            .cloned()
-            .collect();
-        // Equal requests then have equal recipes, in whatever order their headers come.
-        names.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
-        names.truncate(MAX_HEADERS);
+        let mut names = Vec::new();
+        // Each request comes here, so the quickest tests are the first.
+        for name in headers.keys() {
+            if !Role::is_usual(name) && !self.is_in_each_id(name) && self.names_user(name) {
+                names.push(name.clone());
+            }
+        }
+        if names.len() > 1 {
+            // Equal requests then have equal recipes, in whatever order their headers come.
+            names.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
+            names.truncate(MAX_HEADERS);
+        }
         names
+    }
+
+    #[cold]
+    fn names_user(&self, name: &HeaderName) -> bool {
+        if name == AUTHORIZATION || *name == self.header || name.as_str().len() > MAX_NAME_BYTES {
+            return false;
+        }
+        self.verifier.as_ref().is_some_and(|verifier| verifier.token_header() == Some(name))
+            || matches!(Role::of_header(name), Role::Account | Role::Login | Role::ConstantSecret)
     }
 
     /// While the scope changes, a new key can still get its previous id.

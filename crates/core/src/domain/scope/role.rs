@@ -139,9 +139,6 @@ const COMMON_CLAIMS: [&str; 9] =
 impl Role {
     pub fn of_header(header: &HeaderName) -> Self {
         let name = header.as_str();
-        if is_usual(name) {
-            return Self::Unknown;
-        }
         let plain = plain(name);
         let ends_with = |ends: &[&str]| ends.iter().any(|end| plain.ends_with(end));
         let has = |parts: &[&str]| parts.iter().any(|part| plain.contains(part));
@@ -160,6 +157,37 @@ impl Role {
         } else {
             Self::Unknown
         }
+    }
+
+    /// Whether most requests have this header, which says nothing about its sender. That is much quicker to see
+    /// than a role.
+    #[inline]
+    pub fn is_usual(header: &HeaderName) -> bool {
+        let name = header.as_str();
+        matches!(
+            name,
+            "accept"
+                | "accept-encoding"
+                | "accept-language"
+                | "cache-control"
+                | "content-length"
+                | "content-type"
+                | "forwarded"
+                | "host"
+                | "idempotency-key"
+                | "origin"
+                | "priority"
+                | "referer"
+                | "traceparent"
+                | "user-agent"
+                | "via"
+                | "x-forwarded-for"
+                | "x-forwarded-host"
+                | "x-forwarded-port"
+                | "x-forwarded-proto"
+                | "x-real-ip"
+                | "x-request-id"
+        ) || name.starts_with("sec-")
     }
 
     /// Whether a header of this name chooses one of several accounts of a caller.
@@ -209,33 +237,6 @@ impl Identity {
     }
 }
 
-/// Most requests have these headers, and this spares them the search through the lists.
-fn is_usual(name: &str) -> bool {
-    matches!(
-        name,
-        "accept"
-            | "accept-encoding"
-            | "accept-language"
-            | "cache-control"
-            | "content-length"
-            | "content-type"
-            | "forwarded"
-            | "host"
-            | "origin"
-            | "priority"
-            | "referer"
-            | "traceparent"
-            | "user-agent"
-            | "via"
-            | "x-forwarded-for"
-            | "x-forwarded-host"
-            | "x-forwarded-port"
-            | "x-forwarded-proto"
-            | "x-real-ip"
-            | "x-request-id"
-    ) || name.starts_with("sec-")
-}
-
 /// Makes one name of `x-tenant-id`, `x_tenant_id`, `x-tenantid` and `x-tenant-id-v2`.
 fn plain(name: &str) -> String {
     let without_number = name.trim_end_matches(|it: char| it.is_ascii_digit());
@@ -281,7 +282,7 @@ mod tests {
             X-Auth-Signature RequestVerificationToken X-Merchant-Request-Id X-Amzn-Trace-Id \
             CF-Turnstile-Token Idempotency-Token X-Geetest-Token X-Px-Authorization Txn-Token";
         let unknown = "User-Agent X-User-Agent X-Auth-Timestamp X-Publishable-Api-Key X-App-Key \
-            X-Api-Key-Id X-Message-Uuid Sec-Fetch-User cookie:user_id";
+            X-Api-Key-Id X-Message-Uuid cookie:user_id";
         for (names, expected) in [
             (constant, Role::ConstantSecret),
             (logins, Role::Login),
