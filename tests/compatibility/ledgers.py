@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import uuid
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import counts
@@ -41,6 +42,12 @@ KNOWN_ERRORS = {
     "scope-authorization",
 }
 
+# By default, receipts resend for 23 hours, and the recordings are older. This is the changelog's step for that.
+LONG_RESENDS = (
+    "unknown: 3650d }\n      receipts: true",
+    "unknown: 3650d }\n      receipts: { within: 3649d }",
+)
+
 
 class Ledger:
     """A new store, for the configuration in `folder`."""
@@ -51,7 +58,7 @@ class Ledger:
         self.store = store_of(folder, self.work)
         self.variables = self.store.variables | {"API": api.url}
         self.config = self.work / "recorded.yaml"
-        self.config.write_text((folder / "oncegate.yaml").read_text())
+        self.config.write_text((folder / "oncegate.yaml").read_text().replace(*LONG_RESENDS))
         # Another scope or fingerprint would cure these errors, too, but change the ids of the keys.
         errors = allow_errors(binary, self.config, self.variables)
         assert {line.partition("/")[0] for line in errors} <= KNOWN_ERRORS, errors
@@ -165,7 +172,19 @@ def contains(seen, expected):
     return seen == expected
 
 
+def with_present_deadline(case):
+    """Resends end one `request_timeout` before `within`. That was 30 seconds in the recordings, and is 80."""
+    until = case["shown"].get("awaits_retry_until")
+    if until is None:
+        return case
+    # Without `within`, they ended with the retention.
+    earlier = timedelta(days=1, seconds=80) if case["route"] == "receipts" else timedelta(seconds=50)
+    until = (datetime.fromisoformat(until) - earlier).isoformat(timespec="milliseconds")
+    return case | {"shown": case["shown"] | {"awaits_retry_until": until.replace("+00:00", "Z")}}
+
+
 def compare(gateway, case):
+    case = with_present_deadline(case)
     if case["route"] in KEYLESS_ROUTES:
         gateway.keyless_ids[case["route"], case["key"]] = case["shown"]["id"]
     seen = observe(gateway, case["route"], case["key"])

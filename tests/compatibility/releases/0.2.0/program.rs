@@ -38,7 +38,8 @@ fn builder(ledger: &str, file: &Path) -> Builder {
         .set("idempotency.retention.completed", "3650d")
         .set("idempotency.retention.unknown", "3650d")
         .file(file);
-    if ledger == "receipts" { builder.receipts() } else { builder }
+    // The recording is older than the default of `within`.
+    if ledger == "receipts" { builder.set("idempotency.receipts.within", "3649d") } else { builder }
 }
 
 /// Sends a payment to a service that responds with `status`. Returns the status and the body that the
