@@ -50,7 +50,12 @@ class Peers:
 
     def read(self, connection: socket.socket) -> bytes | None:
         """Returns a message once it is whole."""
-        if not (data := connection.recv(65536)):
+        try:
+            data = connection.recv(65536)
+        except ConnectionResetError:
+            # That is how the gateway ends a connection to the API.
+            data = b""
+        if not data:
             if connection is self.client:
                 raise Failure("the gateway closed the connection")
             self.selector.unregister(connection)
