@@ -41,19 +41,14 @@ CALLERS = {
     "charges": {"Authorization": "Bearer shop-1"},
     "payouts": {"X-Auth": "shop-1"},
     "shared": {"X-Api-Key": "app", "X-Tenant-Id": "acme", "X-Auth-Token": "ann"},
-    "receipts": {"X-Api-Key": "app", "X-Tenant-Id": "acme", "Authorization": "Bearer ann"},
+    "resent": {"X-Api-Key": "app", "X-Tenant-Id": "acme", "Authorization": "Bearer ann"},
 }
-
-# The API loses its first response to a key that has this word.
-LOST = "lost"
-
-ADMIN_TOKEN = uuid.uuid4().hex
 
 # The old release accepts this file. For the new one, each of the first two scopes needs its own line in `allow`.
 CONFIG = """\
-allow: [scope-authorization]
+allow: [admin-without-token, scope-authorization]
 listen: {{ address: "127.0.0.1:{port}" }}
-admin: {{ address: "{admin}", token: "{token}" }}
+admin: {{ address: "{admin}" }}
 ledger: {ledger}
 upstreams:
   payments: {{ endpoints: ["http://127.0.0.1:{api}"] }}
@@ -70,10 +65,10 @@ routes:
     match: {{ path_prefix: /v1/shared }}
     upstream: payments
     idempotency: {{ scope: [X-Api-Key], namespace: shared }}
-  - name: receipts
-    match: {{ path_prefix: /v1/receipts }}
+  - name: resent
+    match: {{ path_prefix: /v1/resent }}
     upstream: payments
-    idempotency: {{ scope: [X-Api-Key], namespace: receipts, receipts: true }}
+    idempotency: {{ scope: [X-Api-Key], namespace: resent, receipts: true }}
 """
 
 
@@ -95,10 +90,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         charge = self.server.receipts.setdefault(receipt, new_charge) if receipt else new_charge
         if charge == new_charge:
             self.server.runs.append((key, self.headers["X-Request-Id"]))
-            if LOST in key:
-                return
+        if key in self.server.losing:
+            return
         time.sleep(random.uniform(0.02, 0.06))
         self.send_response_only(201)
+        if receipt:
+            self.send_header("Idempotency-Receipt", receipt)
         self.send_header("Location", f"/v1/charges/{charge}")
         self.send_header("Content-Length", str(len(charge)))
         self.end_headers()
@@ -113,6 +110,8 @@ class Api(http.server.ThreadingHTTPServer):
         # The key and the request id of each execution.
         self.runs: list[tuple[str, str]] = []
         self.receipts: dict[str, str] = {}
+        # The keys whose responses it loses.
+        self.losing: set[str] = set()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -123,9 +122,7 @@ class Gateway:
         self.binary, self.config = str(folder / "oncegate"), folder / "oncegate.yaml"
         self.log = folder / "gateway.log"
         self.config.write_text(
-            CONFIG.format(
-                port=port, admin=self.admin, token=ADMIN_TOKEN, ledger=ledger, api=api.server_port
-            )
+            CONFIG.format(port=port, admin=self.admin, ledger=ledger, api=api.server_port)
         )
         # `old` or `new`, and empty during a replacement.
         self.version = ""
@@ -169,8 +166,7 @@ class Gateway:
         self.version = version
 
     def command(self, *words: str) -> str:
-        token = f"ONCEGATE_ADMIN_TOKEN={ADMIN_TOKEN}"
-        return str(run("env", token, self.binary, *words, "--admin", f"http://{self.admin}"))
+        return str(run(self.binary, *words, "--admin", f"http://{self.admin}"))
 
     def pay(self, key: str) -> int:
         path, headers = request_of(key)
@@ -260,10 +256,12 @@ def replay_all(gateway: Gateway, results: Results, keys: set[str]) -> None:
         connection.pay(key)
 
 
-def steps(gateways: list[Gateway], old: str, new: str) -> Iterator[None]:
+def steps(gateways: list[Gateway], old: str, new: str, api: Api) -> Iterator[None]:
     """Takes the changelog's steps, and yields after each replacement or reload."""
-    lost, before, after = f"charges.{LOST}", f"receipts.{LOST}-before", f"receipts.{LOST}-after"
+    lost, before, after = "charges.lost", "resent.before", "resent.after"
+    api.losing = {lost, before}
     assert [gateways[0].pay(key) for key in (lost, before)] == [502, 502]
+    api.losing = {after}
     for gateway in gateways:
         gateway.prepare(new)
         # The old release must survive a restart before its upgrade.
@@ -275,6 +273,7 @@ def steps(gateways: list[Gateway], old: str, new: str) -> Iterator[None]:
         yield
     gateways[0].decide_lost_key()
     assert gateways[-1].pay(after) == 502
+    api.losing.clear()
     for gateway in gateways:
         gateway.install("old", old)
         assert gateway.pay(after) == 201
@@ -290,7 +289,7 @@ def upgrade(gateways: list[Gateway], old: str, new: str, api: Api) -> Results:
         work = [pool.submit(client, targets, results, n % 2 == 0, end) for n in range(CLIENTS)]
         try:
             time.sleep(PAUSE)
-            for _ in steps(gateways, old, new):
+            for _ in steps(gateways, old, new, api):
                 time.sleep(PAUSE)
         finally:
             end.set()
