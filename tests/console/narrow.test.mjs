@@ -68,7 +68,8 @@ test("the keyboard alone finds a payment, resolves it, and releases keys whose r
 
 test("no view cuts off a long name or a button", async () => {
   const long = (/** @type {string} */ start) => start + "W".repeat(40);
-  const rules = `scope: [X-Api-Key, ${long("X-Tenant")}], store_key: always, references: { order: "header:X-Order" }`;
+  const tenant = `${long("X-")}-Tenant`;
+  const rules = `scope: [X-Api-Key, ${tenant}], store_key: always, references: { order: "header:X-Order" }`;
   const routes = `
   - { name: ${long("a")}, match: { path_prefix: /a }, upstream: payments, idempotency: { ${rules}, receipts: true } }
   - { name: ${long("b")}, match: { path_prefix: /b }, upstream: payments, idempotency: { ${rules}, mode: bypass } }
@@ -77,7 +78,7 @@ test("no view cuts off a long name or a button", async () => {
   const access = `operators: { ${long("o").toLowerCase()}: { token: ${TOKEN}, role: decider } }`;
   const { gateway } = await withUnknown([], { routes, access });
   const pay = (/** @type {string} */ key, /** @type {string} */ fault, path = "/c") => {
-    const headers = { [long("X-Tenant")]: "shop", "X-Order": long("order"), "X-Request-Id": long("id"), "X-Test": fault };
+    const headers = { [tenant]: "shop", "X-Order": long("order"), "X-Request-Id": long("id"), "X-Test": fault };
     return gateway.pay(long(key), headers, `${path}/${long("path")}`);
   };
   for (const [key, fault] of [["cut", "cut"], ["bad", "502"], ["failed", "500"], ["failed", "500"], ["paid", ""]]) {

@@ -101,8 +101,8 @@ test("keys that await a retry call for no action, and are left out of bulk decis
   await page.getByRole("heading", { name: "2 payments may have run" }).waitFor();
   await page.getByLabel("Select all").check();
   await page.getByRole("button", { name: "They did not run…" }).click();
-  await page.getByLabel("Reason").fill("not in the API");
-  await page.getByLabel("I have checked at the API").check();
+  await page.getByRole("textbox", { name: "Reason" }).fill("not in the API");
+  await page.getByLabel("none of these payments ran").check();
   await page.getByRole("button", { name: "Release 2 keys" }).click();
   await page.getByText("Released 2 keys.").waitFor();
   assert.equal((await gateway.ask("status")).keys_awaiting_retry, 1);
