@@ -178,7 +178,9 @@ def with_present_deadline(case):
     if until is None:
         return case
     # Without `within`, they ended with the retention.
-    earlier = timedelta(days=1, seconds=80) if case["route"] == "receipts" else timedelta(seconds=50)
+    earlier = (
+        timedelta(days=1, seconds=80) if case["route"] == "receipts" else timedelta(seconds=50)
+    )
     until = (datetime.fromisoformat(until) - earlier).isoformat(timespec="milliseconds")
     return case | {"shown": case["shown"] | {"awaits_retry_until": until.replace("+00:00", "Z")}}
 

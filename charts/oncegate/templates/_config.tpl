@@ -27,8 +27,9 @@ values.yaml, so this file repeats the samples.
   {{- /* A reference can stand for any name. */ -}}
   {{- $used = or $used (regexMatch "^payments$|\\$\\{" (toString .upstream)) -}}
 {{- end -}}
-{{- /* `--reuse-values` can bring a sample with a timeout. */ -}}
-{{- if and (not $used) (deepEqual (omit ($config.upstreams.payments | default dict) "request_timeout") $payments) -}}
+{{- /* `--reuse-values` can bring the sample with this timeout. */ -}}
+{{- $samples := list $payments (merge (dict "request_timeout" "30s") $payments) -}}
+{{- if and (not $used) (has $config.upstreams.payments $samples) -}}
   {{- $_ := unset $config.upstreams "payments" -}}
 {{- end -}}
 {{- $_ := set $config "drain_timeout" (include "oncegate.drainTimeout" .) -}}
