@@ -12,6 +12,7 @@ use super::{
     recipes::{load, talk},
     run,
 };
+use crate::config::Setup;
 
 const API: &str = "--upstream http://api.test";
 const TOKENS: &str = "--recipe keys --path /pay --caller Authorization";
@@ -302,7 +303,7 @@ fn the_statement_for_a_watched_route_covers_no_protected_one_that_is_added_by_ha
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("routes:\n", &format!("routes:\n{route}\n"))).unwrap();
 
-    assert_eq!(load(&file).dangers.len(), 1);
+    assert_eq!(Setup::load(&file, &BTreeMap::new()).unwrap().dangers.len(), 1);
 }
 
 #[test]
