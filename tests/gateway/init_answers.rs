@@ -141,7 +141,7 @@ fn init_check_and_try_warn_about_an_id_and_the_commands_work_for_a_file_with_a_d
     let by_init = String::from_utf8(shell(&home, &init).stderr).unwrap();
     let steps = String::from_utf8(shell(&home, &format!("{init} --allow path-id")).stdout).unwrap();
     let file = fs::read_to_string(home.path().join("-x.yaml")).unwrap();
-    home.save("-x.yaml", file.replace("path-id]", "]"));
+    home.save("-x.yaml", file.replace("\"path-id/api:pay\"]", "]"));
     let command = |name| steps.lines().find(|line| line.contains(name)).unwrap();
     let check = command(" serve --config").replace(" serve ", " check ");
     let trial = check.replace(" check ", " try --request pay.http ");
