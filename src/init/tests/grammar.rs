@@ -24,8 +24,15 @@ fn an_answer_as_people_type_it_is_understood_or_asked_again() {
             _ if name == "path" && !wanted.contains(answer) => vec![answer, "yes"],
             _ => vec![answer],
         };
-        // Shadow mode needs no statement about the caller.
-        let text = typed(&format!("{flags} --shadow"), &lines);
+        let has = |parts: &[&str]| parts.iter().any(|part| wanted.contains(part));
+        let statements = if has(&["cookie:", "Authorization"]) {
+            "--allow scope-authorization --allow order-scope"
+        } else if has(&["X-Customer-Id", "x-tenant"]) {
+            "--allow scope-forgeable"
+        } else {
+            ""
+        };
+        let text = typed(format!("{flags} {statements}").trim_end(), &lines);
         let mut asked = text.lines().filter(|it| it.ends_with(text.lines().next().unwrap()));
         let is_asked_again = asked.nth(1).is_some() || text.matches("Which path pays").count() > 1;
         assert!(is_asked_again == (wanted == "-") && text.contains(wanted), "{row}\n{text}");
