@@ -17,7 +17,7 @@ const MAX_NAME_BYTES: usize = 128;
 // === impl Protection ===
 
 impl Protection {
-    /// The `headers` of a request that tell its user from others with the same scope, beside `Authorization`.
+    /// The `headers` other than `Authorization` that identify the user within a scope.
     pub fn user_headers(&self, headers: &HeaderMap) -> Vec<HeaderName> {
         // A receipt hashes the fingerprint, and an API must recognise the receipt of a late retry.
         if !self.implies_authorization || self.receipts.is_some() {

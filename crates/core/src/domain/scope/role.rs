@@ -1,4 +1,4 @@
-//! Tells from its name what a header, a cookie or a claim says about its sender.
+//! Classifies a header, a cookie or a claim by its name.
 //!
 //! Only the names that are listed here count as known. No stored id and no receipt depends on these lists.
 

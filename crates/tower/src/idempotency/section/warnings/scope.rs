@@ -28,7 +28,7 @@ const CHECKED_BY_VERIFIER: Fact = (
 
 const SAME_IN_RETRIES: Fact = (Name::ScopeAuthorization, "it is the same in each retry");
 
-/// Marks a subject that stands beside a proof. Its statement is weaker, so it must not cover the same header in
+/// Marks a subject whose scope also has a proof. Its statement is weaker, so it must not cover the same header in
 /// a scope without one.
 const BESIDE: &str = "+";
 
