@@ -234,7 +234,7 @@ fn erased_by(entry: &Entry) -> Option<String> {
     })
 }
 
-fn probe(Probed { result, times, since, last }: Probed) -> Value {
+fn probe(Probed { result, times, since, last, .. }: Probed) -> Value {
     json!({
         "result": result.code(),
         "detail": result.to_string(),

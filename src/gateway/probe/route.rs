@@ -49,6 +49,8 @@ pub(super) struct Examined {
     pub(super) is_sighted: bool,
     /// Why `release_after` doesn't trust an empty result.
     pub(super) doubt: Option<Doubt>,
+    /// The status of a response that is an error.
+    pub(super) error_status: Option<u16>,
 }
 
 /// The condition that keeps the probe from freeing a key, and its text for operators.
@@ -262,7 +264,9 @@ impl ProbedRoute {
         if let Some(doubt) = &doubt {
             judgement = failed(ProbeResult::Unusable, doubt.to_string());
         }
-        Examined { judgement, is_sighted, doubt }
+        let mut statuses = replies.iter().map(|reply| reply.status.as_u16());
+        let error_status = statuses.find(|status| !matches!(status, 200 | 404));
+        Examined { judgement, is_sighted, doubt, error_status }
     }
 
     /// Checks the conditions that the replies alone don't show.
@@ -352,6 +356,7 @@ fn unasked(why: &str) -> Examined {
         judgement: failed(ProbeResult::Unusable, why.to_owned()),
         is_sighted: false,
         doubt: None,
+        error_status: None,
     }
 }
 

@@ -15,6 +15,29 @@ pub struct Probed {
     /// The first of these times.
     pub since: Timestamp,
     pub last: Timestamp,
+    /// The status of the last response, if the question failed because of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+    /// No later result erases it. Read it with [`Self::finding`], because 0.12.0 doesn't write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    found: Option<ProbeFinding>,
+}
+
+/// The last time that the upstream showed an operation for the key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbeFinding {
+    result: ProbeResult,
+    pub at: Timestamp,
+}
+
+/// What one question has shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProbeReply {
+    pub result: ProbeResult,
+    /// The status of the response, if the question failed because of it.
+    pub status: Option<u16>,
+    /// A response can have an operation, and still be unusable.
+    pub shows_operation: bool,
 }
 
 /// Why a question did not settle the key.
@@ -43,14 +66,67 @@ pub enum ProbeResult {
 // === impl Probed ===
 
 impl Probed {
-    /// The finding after another question with this `result`.
+    /// The note after another question.
     #[must_use]
-    pub fn after(earlier: Option<Self>, result: ProbeResult, now: Timestamp) -> Self {
+    pub fn after(earlier: Option<Self>, reply: impl Into<ProbeReply>, now: Timestamp) -> Self {
+        let ProbeReply { result, status, shows_operation } = reply.into();
+        let found = if shows_operation || result.is_finding() {
+            Some(ProbeFinding { result, at: now })
+        } else {
+            earlier.and_then(Self::finding)
+        };
         match earlier {
-            Some(same) if same.result == result => {
-                Self { times: same.times.saturating_add(1), last: now, ..same }
+            Some(same) if (same.result, same.status) == (result, status) => {
+                Self { times: same.times.saturating_add(1), last: now, found, ..same }
             }
-            Some(_) | None => Self { result, times: 1, since: now, last: now },
+            Some(_) | None => Self { result, times: 1, since: now, last: now, status, found },
+        }
+    }
+
+    /// Joins two notes about one attempt: the later result, with the finding of either.
+    pub fn merge(one: Option<Self>, other: Option<Self>) -> Option<Self> {
+        let notes = || one.into_iter().chain(other);
+        let found = notes().filter_map(Self::finding).max_by_key(|found| found.at);
+        notes().max_by_key(|note| note.last).map(|later| Self { found, ..later })
+    }
+
+    /// What the upstream has shown at any question about this attempt.
+    pub fn finding(self) -> Option<ProbeFinding> {
+        let last = ProbeFinding { result: self.result, at: self.last };
+        self.found.or(self.result.is_finding().then_some(last))
+    }
+
+    /// What the last question has shown.
+    pub fn reply(self) -> ProbeReply {
+        ProbeReply { status: self.status, ..self.result.into() }
+    }
+}
+
+// === impl ProbeFinding ===
+
+impl fmt::Display for ProbeFinding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.result.is_finding() {
+            self.result.fmt(f)
+        } else {
+            f.write_str("the API has shown an operation that can be this key's")
+        }
+    }
+}
+
+// === impl ProbeReply ===
+
+impl From<ProbeResult> for ProbeReply {
+    fn from(result: ProbeResult) -> Self {
+        Self { result, status: None, shows_operation: result.is_finding() }
+    }
+}
+
+impl fmt::Display for ProbeReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.status {
+            Some(status) => write!(f, "the API responded to the question with status {status}"),
+            None => self.result.fmt(f),
         }
     }
 }
@@ -58,6 +134,11 @@ impl Probed {
 // === impl ProbeResult ===
 
 impl ProbeResult {
+    /// Whether the upstream has an operation with the key.
+    const fn is_finding(self) -> bool {
+        matches!(self, Self::Several | Self::OtherCaller | Self::TooOld | Self::NoAnswerFits)
+    }
+
     /// Its name in the API, in logs and in metrics.
     pub const fn code(self) -> &'static str {
         match self {
@@ -82,7 +163,7 @@ impl fmt::Display for ProbeResult {
             Self::TooOld => "the API's operation is older than this attempt",
             Self::NoAnswerFits => "the API's operation has no final state",
             Self::Unusable => "the API's response can't be used",
-            Self::Failed => "the API didn't respond to the question",
+            Self::Failed => "the question to the API failed",
             Self::Other => "a newer gateway asked the API",
         })
     }

@@ -1,4 +1,4 @@
-//! What the upstream said about an unknown key, as JSON beside the record. Losing it does no harm.
+//! What the upstream said about an unknown key, as JSON beside the record.
 
 use oncegate_core::domain::{FencingToken, Probed};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub fn decode_note(bytes: &[u8], attempt: FencingToken) -> Option<Probed> {
 
 #[cfg(test)]
 mod tests {
-    use oncegate_core::domain::{ProbeResult, Timestamp};
+    use oncegate_core::domain::{ProbeReply, ProbeResult, Timestamp};
 
     use super::*;
 
@@ -38,5 +38,21 @@ mod tests {
 
         let newer = String::from_utf8(bytes).unwrap().replace("not-found", "of-the-future");
         assert_eq!(decode_note(newer.as_bytes(), first).unwrap().result, ProbeResult::Other);
+    }
+
+    #[test]
+    fn a_finding_outlasts_later_results_also_if_0_12_0_has_noted_it() {
+        let (attempt, at) = (FencingToken::new(1), Timestamp::from_millis);
+        let old = br#"{"fencing_token":1,"probed":{"result":"no-answer-fits","times":1,"since":5,"last":5}}"#;
+        let failed = ProbeReply { status: Some(500), ..ProbeResult::Failed.into() };
+
+        let bytes = encode_note(attempt, Probed::after(decode_note(old, attempt), failed, at(6)));
+        let last = Probed::after(decode_note(&bytes, attempt), ProbeResult::NotFound, at(7));
+
+        assert_eq!(
+            String::from_utf8(bytes).unwrap(),
+            r#"{"fencing_token":1,"probed":{"result":"failed","times":1,"since":6,"last":6,"status":500,"found":{"result":"no-answer-fits","at":5}}}"#
+        );
+        assert_eq!(last.finding().map(|found| found.at), Some(at(5)));
     }
 }

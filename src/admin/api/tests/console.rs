@@ -98,7 +98,7 @@ async fn remembered_events_are_not_told_twice_and_never_contradict_the_record() 
     remember(Happened::Waited);
     remember(Happened::Waited);
     remember(Happened::Unknown(Cause::TimedOut));
-    remember(Happened::Asked(ProbeResult::Failed));
+    remember(Happened::Asked(ProbeResult::Failed.into()));
     let token = hold.token();
     hold.abandon(Cause::TimedOut).await.unwrap();
     let mut expected = once(&["begun", "sent", "waited", "unknown", "asked"]);
