@@ -6,6 +6,8 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use oncegate_ledger::{DecideError, EraseError, LedgerError, ListError};
 
+use super::types::{self, Refusal};
+
 /// An error with a code for scripts to match on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Problem {
@@ -35,6 +37,7 @@ pub(super) enum Code {
     KeyNotCompleted,
     CannotErase,
     CannotRelease,
+    ReleaseHeldBack,
     ReloadRefused,
     RequestTooLarge,
     UnsupportedMediaType,
@@ -65,15 +68,15 @@ impl Problem {
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let (status, code) = (self.code.status(), self.code.as_str());
-        let body = serde_json::json!({
-            "type": format!("urn:oncegate:problem:{code}"),
-            "title": status.canonical_reason(),
-            "status": status.as_u16(),
-            "detail": self.detail,
-            "code": code,
-        });
+        let body = Refusal {
+            kind: format!("urn:oncegate:problem:{code}"),
+            title: status.canonical_reason().unwrap_or_default().to_owned(),
+            status: status.as_u16(),
+            detail: self.detail,
+            code: code.to_owned(),
+        };
         let headers = [(header::CONTENT_TYPE, PROBLEM_JSON), (header::CACHE_CONTROL, NO_STORE)];
-        let mut response = (status, headers, body.to_string()).into_response();
+        let mut response = (status, headers, types::write(&body)).into_response();
         if self.code == Code::Unauthorized {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, BEARER);
         }
@@ -157,6 +160,7 @@ impl Code {
             Self::KeyNotCompleted => "key-not-completed",
             Self::CannotErase => "cannot-erase",
             Self::CannotRelease => "cannot-release",
+            Self::ReleaseHeldBack => Refusal::RELEASE_HELD_BACK,
             Self::ReloadRefused => "reload-refused",
             Self::RequestTooLarge => "request-too-large",
             Self::UnsupportedMediaType => "unsupported-media-type",
@@ -189,7 +193,8 @@ impl Code {
             | Self::ReloadRefused
             | Self::KeyNotCompleted
             | Self::CannotErase
-            | Self::CannotRelease => StatusCode::CONFLICT,
+            | Self::CannotRelease
+            | Self::ReleaseHeldBack => StatusCode::CONFLICT,
             Self::RequestTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::UnsupportedMediaType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::TooManySearches => StatusCode::TOO_MANY_REQUESTS,

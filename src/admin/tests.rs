@@ -22,6 +22,7 @@ use super::{
     exchange::AskError,
     health::{HealthError, check_health},
     routes::{self, router},
+    types::{Key, Page},
 };
 use crate::telemetry::{Metrics, log::DroppedLines};
 
@@ -212,7 +213,7 @@ async fn the_client_returns_the_answers_and_errors_of_the_api() {
     let url = started(healthy()).await;
     let client = |token: &[u8]| ApiClient::new(url.clone(), Some(&Secret::new(token))).unwrap();
     let page = client(b"token").get("/keys").await.unwrap();
-    assert_eq!(page["keys"], serde_json::json!([]));
+    assert!(page.read::<Page<Key>>().unwrap().keys.is_empty());
     let refused = client(b"wrong").get("/keys").await.unwrap_err();
     assert!(matches!(&refused, ApiError::Refused { code, .. } if code == "unauthorized"));
     assert!(!format!("{:?}", client(b"wrong")).contains("wrong"));

@@ -1,27 +1,33 @@
 //! Answers the operator's API about the configuration in effect and running requests.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{
-    AcceptedKeys, Caller, Clock, IdempotencyKey, KeyId, NotResent, ReferenceSource, References,
-    StoredKey, Timestamp,
+    AcceptedKeys, Caller, Clock, IdempotencyKey, KeyId, NotResent, Probed, ReferenceSource,
+    References, StoredKey, Timestamp,
 };
 use oncegate_ledger::{BoxFuture, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Disposition, Inquired, Replays, Responses},
     idempotency::{
-        Mode, Protection, Recovery,
-        identify::{KeyKind, without_repeats},
+        Mode, Protection,
+        identify::{IdRules, KeyKind, without_repeats},
     },
     watch::Tally,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::modes;
+use super::{
+    modes,
+    route_summary::{rules_of, summary},
+};
 use crate::{
-    admin::{self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded, RouteSummary},
+    admin::{
+        self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded,
+        types::{self, Unprotected},
+    },
     config::{Config, Route, Setup},
-    gateway::{probe::Prober, refuses_retry},
+    gateway::{probe::Prober, refuses_retry, watched_namespace},
 };
 
 /// The result of a configuration that was applied, or the reasons why it was refused.
@@ -37,6 +43,7 @@ pub(super) struct Directory {
     arbiter: Arbiter,
     prober: Prober,
     tally: Tally,
+    modes: modes::History,
     reloader: Reloader,
 }
 
@@ -45,10 +52,19 @@ pub(crate) fn id_of_key(config: &Config, name: &KeyName) -> Result<KeyId, NameEr
     let route = config.routes.iter().find(|route| route.name == name.route);
     let route = route.ok_or(NameError::NoRoute)?;
     let rules = route.idempotency.as_ref().ok_or(NameError::NotKeyed)?;
+    id_in(&rules.namespace, rules, config, name)
+}
+
+fn id_in(
+    namespace: &str,
+    rules: &Protection,
+    config: &Config,
+    name: &KeyName,
+) -> Result<KeyId, NameError> {
     let key = rules.written_key(&name.key)?;
     let caller = Caller { headers: &name.scope, certificate: Some(&name.certificate) };
     let scope = rules.scope.identify(caller, &name.claims)?;
-    Ok(rules.current_ids(config.key_secret.as_ref()).id(&scope, &key))
+    Ok(IdRules { namespace, ..rules.current_ids(config.key_secret.as_ref()) }.id(&scope, &key))
 }
 
 /// Whether the reference with this name can say what is paid. `route` is `None` if it no longer exists.
@@ -65,9 +81,10 @@ impl Directory {
         arbiter: Arbiter,
         prober: Prober,
         tally: Tally,
+        modes: modes::History,
         reloader: Reloader,
     ) -> Self {
-        Self { config, arbiter, prober, tally, reloader }
+        Self { config, arbiter, prober, tally, modes, reloader }
     }
 
     /// Decrypts with the current secret, or with the previous one.
@@ -82,12 +99,8 @@ impl Directory {
         let config = self.config.borrow();
         let route = config.routes.iter().find(|route| route.name == name.route)?;
         let key = IdempotencyKey::from_written(name.key.as_bytes(), AcceptedKeys::ANY).ok()?;
-        let key = route.idempotency.as_ref()?.trimmed_order(&key)?.to_header();
+        let key = rules_of(route)?.trimmed_order(&key)?.to_header();
         Some(KeyName { key, ..name.clone() })
-    }
-
-    fn kind(&self, entry: &Entry) -> Option<KeyKind> {
-        self.of_route(entry, |route| Some(KeyKind::of_entry(entry, route)))
     }
 
     /// Reads the settings of the route that has stored a key, if it still has that name.
@@ -100,7 +113,12 @@ impl Directory {
 
 impl admin::Directory for Directory {
     fn key_id(&self, name: &KeyName) -> Result<KeyId, NameError> {
-        id_of_key(&self.config.borrow(), name)
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|route| route.name == name.route);
+        match route.and_then(|route| route.watched.as_ref()) {
+            Some(rules) => id_in(&watched_namespace(rules), rules, &config, name),
+            None => id_of_key(&config, name),
+        }
     }
 
     fn previous_key_id(&self, name: &KeyName) -> Option<KeyId> {
@@ -111,7 +129,7 @@ impl admin::Directory for Directory {
         let trimmed = self.trimmed_order(name);
         let config = self.config.borrow();
         let route = config.routes.iter().find(|route| route.name == name.route)?;
-        match without_repeats(&name.scope, route.idempotency.as_ref()?) {
+        match without_repeats(&name.scope, rules_of(route)?) {
             Some(scope) => Some(KeyName { scope, ..trimmed.unwrap_or_else(|| name.clone()) }),
             None => trimmed,
         }
@@ -222,11 +240,13 @@ impl admin::Directory for Directory {
     }
 
     fn is_event(&self, entry: &Entry) -> bool {
-        self.kind(entry) == Some(KeyKind::Event)
+        let config = self.config.borrow();
+        let route = config.routes.iter().find(|route| *route.name == *entry.origin.route);
+        route.and_then(rules_of).is_some_and(|it| KeyKind::of_entry(entry, it) == KeyKind::Event)
     }
 
     fn is_order(&self, entry: &Entry) -> bool {
-        self.kind(entry) == Some(KeyKind::Order)
+        self.of_route(entry, |route| Some(KeyKind::of_entry(entry, route))) == Some(KeyKind::Order)
     }
 
     fn needs_census(&self) -> bool {
@@ -245,21 +265,12 @@ impl admin::Directory for Directory {
         Some((missing.code(), text))
     }
 
-    fn switched_off(&self) -> HashMap<String, &'static str> {
-        modes::switched_off(&self.config.borrow())
+    fn probe_note(&self, entry: &Entry) -> Option<Probed> {
+        (entry.state == KeyState::Unknown).then(|| self.prober.note_of(entry))?
     }
 
-    fn is_circuit_open(&self, route: &str) -> bool {
-        let config = self.config.borrow();
-        let route = config.routes.iter().find(|known| known.name == route);
-        route.and_then(|route| route.idempotency.as_ref()).is_some_and(Protection::is_circuit_open)
-    }
-
-    fn suspended(&self, route: &str) -> Vec<&'static str> {
-        let config = self.config.borrow();
-        let route = config.routes.iter().find(|known| known.name == route);
-        let rules = route.and_then(|route| route.idempotency.as_ref());
-        rules.map_or_default(|rules| Recovery::of(rules).suspended())
+    fn was_unprotected(&self) -> Vec<Unprotected> {
+        self.modes.ended()
     }
 
     fn newest(&self, route: Option<&str>) -> Vec<KeyId> {
@@ -313,18 +324,12 @@ impl admin::Directory for Directory {
         self.tally.gateway()
     }
 
-    fn routes(&self) -> Vec<RouteSummary> {
-        let summary = |route: &Route| {
-            let rules = route.idempotency.as_ref();
-            let parts = rules.map_or_default(|rules| rules.scope.parts());
-            RouteSummary {
-                name: route.name.clone(),
-                is_protected: rules.is_some(),
-                scope: parts.iter().map(|part| part.identity.as_str().to_owned()).collect(),
-                has_probe: rules.is_some_and(|rules| rules.probe.is_some()),
-            }
-        };
+    fn routes(&self) -> Vec<types::Route> {
         self.config.borrow().routes.iter().map(summary).collect()
+    }
+
+    fn route(&self, name: &str) -> Option<types::Route> {
+        self.config.borrow().routes.iter().find(|route| route.name == name).map(summary)
     }
 
     fn upstreams(&self) -> Vec<Arc<str>> {

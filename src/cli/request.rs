@@ -7,7 +7,6 @@ use oncegate_core::settings::Measure;
 use oncegate_tower::idempotency::{
     Mode, OnLapse, Probing, Protection, Recovery, Resend, identify::KeyKind,
 };
-use serde_json::Value;
 
 use crate::config::Setup;
 
@@ -56,8 +55,7 @@ impl RequestLine {
                 row("protected", &format!("no, `match.methods` doesn't name {}", self.method))
             }
             Some(rules) => {
-                let text = protection(&setup.effective()["routes"][index]["idempotency"], rules)
-                    + &row("kind", &kind(rules));
+                let text = protection(rules, route.watched.is_some()) + &row("kind", &kind(rules));
                 if route.idempotency.is_none() || rules.mode == Mode::Bypass {
                     text
                 } else {
@@ -69,36 +67,32 @@ impl RequestLine {
     }
 }
 
-fn protection(rules: &Value, settings: &Protection) -> String {
-    let protected = if rules["mode"] == "watch" {
-        "no, only watched"
-    } else if rules["mode"] == "bypass" {
-        "no, bypassed"
-    } else if rules["mode"] == "retire" {
-        "only if its key is already stored"
-    } else if rules["required"] == false {
-        "yes, if it has a key"
-    } else {
-        "yes"
+fn protection(rules: &Protection, is_watched: bool) -> String {
+    let protected = match rules.mode {
+        _ if is_watched => "no, only watched",
+        Mode::Bypass => "no, bypassed",
+        Mode::Retire => "only if its key is already stored",
+        Mode::Protect if rules.required => "yes",
+        Mode::Protect => "yes, if it has a key",
     };
-    let (header, from) = (words(&rules["header"]), words(&rules["key"]["from"]));
+    let header = &rules.header;
     let ignores_header =
-        settings.webhook().is_some() || settings.order.ignores_client_key && settings.required;
-    let key = match from {
-        from if from.is_empty() => format!("header {header}"),
-        from if ignores_header => from,
-        from => format!("{from}, or header {header}"),
+        rules.webhook().is_some() || rules.order.ignores_client_key && rules.required;
+    let key = match rules.key_from.as_ref().map(|from| from.names().join(" and ")) {
+        None => format!("header {header}"),
+        Some(from) if ignores_header => from,
+        Some(from) => format!("{from}, or header {header}"),
     };
-    let caller = match &rules["scope"] {
-        scope if scope == "none" => "none, all callers share their keys".to_owned(),
-        scope if scope.is_null() => "the sender that the verifier checks".to_owned(),
-        scope => words(scope),
+    let caller = match (rules.scope.parts(), rules.webhook()) {
+        ([], Some(_)) => "the sender that the verifier checks".to_owned(),
+        ([], None) => "none, all callers share their keys".to_owned(),
+        _ => rules.scope.names().join(" and "),
     };
     row("protected", protected)
         + &row("key", &key)
         + &row("caller", &caller)
-        + &rules["verifier"].as_str().map_or_default(|name| row("verifier", name))
-        + &row("namespace", &words(&rules["namespace"]))
+        + &rules.verifier.as_ref().map_or_default(|verifier| row("verifier", verifier.name()))
+        + &row("namespace", &rules.namespace)
 }
 
 fn kind(rules: &Protection) -> String {
@@ -162,13 +156,6 @@ fn recovery(rules: &Protection) -> Vec<String> {
     };
     lines.push(format!("if the gateway loses contact with its ledger, {lapse}"));
     lines
-}
-
-fn words(value: &Value) -> String {
-    match value.as_array() {
-        Some(items) => items.iter().map(words).collect::<Vec<_>>().join(" and "),
-        None => value.as_str().unwrap_or_default().to_owned(),
-    }
 }
 
 fn row(name: &str, value: &str) -> String {

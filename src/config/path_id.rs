@@ -1,5 +1,6 @@
 //! Recognises the id of one order or payment in a path that was copied from a real request.
 
+use oncegate_core::domain::looks_random;
 use oncegate_tower::routing::pattern::{PathPattern, Segment};
 
 /// A number after one of these, or at the start of a path, can be a version.
@@ -114,7 +115,7 @@ fn is_id(before: &str, text: &str) -> bool {
     if text.is_empty() || !text.bytes().all(is_allowed) || is_version(before, text) {
         return false;
     }
-    if text.split(['-', '_']).any(is_random) || has_provider_prefix(text) {
+    if text.split(['-', '_']).any(looks_random) || has_provider_prefix(text) {
         return true;
     }
     let is_upper = !text.bytes().any(|it| it.is_ascii_lowercase());
@@ -162,18 +163,6 @@ fn is_version(before: &str, text: &str) -> bool {
     }
     let lengths: Vec<_> = text.split('-').take_while(|it| is_digits(it)).map(str::len).collect();
     has_year && matches!(*lengths, [4, 2] | [4, 2, 2])
-}
-
-/// Like a part of a UUID, a ULID, or `3MtwBwLkdIwHu7ix`, but unlike `capture3dsPayment`.
-fn is_random(word: &str) -> bool {
-    let class = |it: &u8| (it.is_ascii_digit(), it.is_ascii_uppercase());
-    let runs = word.as_bytes().chunk_by(|one, other| class(one) == class(other));
-    let numbers = runs.clone().filter(|run| run[0].is_ascii_digit()).count();
-    let is_hex = word.bytes().all(|it| it.is_ascii_hexdigit());
-    let has_letter = word.bytes().any(|it| it.is_ascii_alphabetic());
-    word.len() >= 8
-        && has_letter
-        && (is_hex && numbers > 0 || numbers >= 3 || runs.count() * 2 > word.len() + 2)
 }
 
 #[cfg(test)]

@@ -223,7 +223,7 @@ async fn a_decision_is_in_the_audit_log_and_no_secret_is() {
 }
 
 /// Runs `oncegate keys` at a terminal where somebody types `typed`.
-async fn at_a_terminal(gateway: &Gateway, words: &[&str], typed: &str) -> String {
+pub(crate) async fn at_a_terminal(gateway: &Gateway, words: &[&str], typed: &str) -> String {
     let url = format!("http://{}", gateway.admin);
     let words = [&[env!("CARGO_BIN_EXE_oncegate"), "keys"], words, &["--admin", &url]].concat();
     let line = format!("'{}'", words.join("' '"));

@@ -122,6 +122,7 @@ mod trial;
 mod upstream;
 mod upstream_connections;
 mod upstream_tls;
+mod verdicts;
 mod verified_callers;
 mod verifier_calls;
 mod watch;

@@ -87,12 +87,16 @@ async fn an_event_whose_handler_fails_once_is_handled_on_its_redelivery_and_neve
 
 /// Signs without a sender's library, so that plain `cargo test` can use it.
 pub(crate) fn standard_event() -> Request {
+    standard_event_named("evt_1")
+}
+
+pub(crate) fn standard_event_named(id: &str) -> Request {
     let (now, body) = (oncegate_core::domain::Clock::system().wall().as_millis() / 1000, "{}");
     let secret = BASE64_STANDARD.decode(SECRET.strip_prefix("whsec_").unwrap()).unwrap();
     let mac = Hmac::<Sha256>::new_from_slice(&secret).unwrap();
-    let signature = mac.chain_update(format!("evt_1.{now}.{body}")).finalize().into_bytes();
+    let signature = mac.chain_update(format!("{id}.{now}.{body}")).finalize().into_bytes();
     unsigned()
-        .header("Webhook-Id", "evt_1")
+        .header("Webhook-Id", id)
         .header("Webhook-Timestamp", now.to_string())
         .header("Webhook-Signature", format!("v1,{}", BASE64_STANDARD.encode(signature)))
         .body(body)

@@ -4,21 +4,16 @@ use axum::extract::{Request, State};
 use oncegate_core::{domain::KeyId, telemetry::Act};
 use oncegate_ledger::{DecideError, KeyState};
 use oncegate_tower::arbiter::Inquired;
-use serde::Deserialize;
 
 use super::{
-    super::problem::{Code, Problem},
+    super::{
+        problem::{Code, Problem},
+        types::Ask,
+    },
     Answered, Api, body,
     keys::{PathKey, shown},
     visitor::{Visitor, carry_out},
 };
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Ask {
-    reason: Option<String>,
-    actor: Option<String>,
-}
 
 const DEFAULT_REASON: &str = "to find out how the attempt ended";
 

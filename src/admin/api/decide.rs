@@ -1,6 +1,9 @@
 //! Decisions about unknown keys, and about stored failures. The audit log has each one, refused ones too.
 
-use axum::extract::{Request, State};
+use axum::{
+    extract::{Request, State},
+    response::Response,
+};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, header::WARNING};
@@ -11,59 +14,17 @@ use oncegate_core::{
 };
 use oncegate_ledger::{Amendment, DecideError, Entry, EraseError};
 use oncegate_tower::message::decided;
-use serde::Deserialize;
 
 use super::{
-    super::problem::{Code, Problem},
+    super::{
+        problem::{Code, Problem},
+        types::{HoldReason, LookedAt, Release, Released, Resolve},
+    },
     Answered, Api, answer, body,
     keys::PathKey,
     view,
     visitor::{Visitor, carry_out},
 };
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Resolve {
-    reason: String,
-    actor: Option<String>,
-    #[serde(default)]
-    fencing_token: LookedAt,
-    status: u16,
-    #[serde(default)]
-    headers: Vec<(String, String)>,
-    body: Option<String>,
-    body_base64: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Release {
-    reason: String,
-    actor: Option<String>,
-    #[serde(default)]
-    fencing_token: LookedAt,
-    #[serde(default)]
-    force: bool,
-    #[serde(default)]
-    completed: bool,
-}
-
-/// The attempt that a decision is about.
-#[derive(Clone, Copy, Default, Deserialize)]
-#[serde(from = "Option<u64>")]
-enum LookedAt {
-    /// There is no `fencing_token`, so it is the attempt that the key holds now.
-    #[default]
-    Current,
-    /// `None` for `null`, which names a lock without a record.
-    Named(Option<FencingToken>),
-}
-
-impl From<Option<u64>> for LookedAt {
-    fn from(token: Option<u64>) -> Self {
-        Self::Named(token.map(FencingToken::new))
-    }
-}
 
 const NO_TOKEN: HeaderValue = HeaderValue::from_static(
     "299 oncegate \"send fencing_token, or the decision can apply to an attempt that you have not seen\"",
@@ -99,7 +60,7 @@ pub(super) async fn release(
     visitor: Visitor,
     request: Request,
 ) -> Answered {
-    let Release { reason, actor, fencing_token, force, completed } =
+    let Release { reason, actor, fencing_token, force, completed, confirm } =
         body::read(request.into_body()).await?;
     if force && completed {
         return Err(Problem::bad_request("write force or completed, not both"));
@@ -122,7 +83,8 @@ pub(super) async fn release(
     } else if force {
         decide(api, decision, fencing_token, move |api, attempt| take_lock(api, key, attempt)).await
     } else {
-        decide(api, decision, fencing_token, move |api, attempt| free_key(api, key, attempt)).await
+        let free = move |api, attempt| free_key(api, key, attempt, confirm);
+        decide(api, decision, fencing_token, free).await
     }
 }
 
@@ -144,18 +106,19 @@ where
                 "fencing_token: name the attempt that you looked at, as the key's `fencing_token` shows it",
             ));
         }
-        LookedAt::Named(attempt) => attempt,
+        LookedAt::Named(attempt) => attempt.map(FencingToken::new),
         // Nothing has changed if the client disconnects here.
         LookedAt::Current => match api.operator.show(key).await {
             Ok(entry) => entry.map(|entry| entry.token),
             Err(error) => return carry_out(decision, std::future::ready(Err(error.into()))).await,
         },
     };
-    let is_implied = matches!(looked_at, LookedAt::Current) && attempt.is_some();
+    let is_implied = looked_at.is_current() && attempt.is_some();
     if is_implied {
         tracing::warn!(key_id = %key.logged(), "decision has no fencing_token, using the current attempt");
     }
-    let mut response = carry_out(Audit { attempt, ..decision }, work(api, attempt)).await?;
+    let mut response = carry_out(Audit { attempt, ..decision }, work(api.clone(), attempt)).await?;
+    api.failures.note_decision();
     if is_implied {
         response.headers_mut().insert(WARNING, NO_TOKEN);
     }
@@ -170,12 +133,34 @@ async fn store_answer(
 ) -> Answered {
     let record = api.operator.resolve(key, attempt.ok_or(DecideError::Absent)?, response).await?;
     let entry = Entry::completed(key, &record);
-    Ok(answer(view::entry(&entry, &*api.directory)))
+    Ok(answer(&view::explained(&entry, &*api.directory)))
 }
 
-async fn free_key(api: Api, key: KeyId, attempt: Option<FencingToken>) -> Answered {
-    api.operator.release(key, attempt.ok_or(DecideError::Absent)?).await?;
-    Ok(answer(view::absent(&key)))
+async fn free_key(
+    api: Api,
+    key: KeyId,
+    attempt: Option<FencingToken>,
+    confirmed: Option<HoldReason>,
+) -> Answered {
+    let attempt = attempt.ok_or(DecideError::Absent)?;
+    // The ledger refuses the release of any other attempt, and says why.
+    let entry = api.operator.show(key).await?.filter(|entry| entry.token == attempt);
+    let held = entry.and_then(|entry| view::held_release(&entry, &*api.directory));
+    if let Some(held) = held.filter(|held| confirmed < Some(held.reason)) {
+        return Err(Problem::new(
+            Code::ReleaseHeldBack,
+            format_args!(
+                "{}; look the payment up, and if it did not run, release this key by itself and confirm that",
+                held.detail
+            ),
+        ));
+    }
+    api.operator.release(key, attempt).await?;
+    Ok(absent(&key))
+}
+
+fn absent(key: &KeyId) -> Response {
+    answer(&Released { id: key.to_string(), state: Released::ABSENT.to_owned() })
 }
 
 async fn free_completed(
@@ -186,7 +171,7 @@ async fn free_completed(
 ) -> Answered {
     let amendment = Amendment::ReleaseCompleted { is_event: event == attempt };
     match api.operator.amend(key, attempt.ok_or(DecideError::Absent)?, amendment).await {
-        Ok(()) => Ok(answer(view::absent(&key))),
+        Ok(()) => Ok(absent(&key)),
         Err(EraseError::Decide(DecideError::Completed)) => Err(Problem::new(
             Code::KeyCompleted,
             "the key's response is final: only a stored 5xx, the 4xx of a first attempt, an order or an event of a webhook can be released",
@@ -207,10 +192,10 @@ async fn take_lock(api: Api, key: KeyId, attempt: Option<FencingToken>) -> Answe
     let route = api.operator.show(key).await?.map(|entry| entry.origin.route);
     let max_call = api.directory.max_call(route.as_deref().unwrap_or_default());
     api.operator.force(key, attempt, max_call).await?;
-    Ok(answer(match api.operator.show(key).await? {
-        Some(entry) => view::entry(&entry, &*api.directory),
-        None => view::absent(&key),
-    }))
+    Ok(match api.operator.show(key).await? {
+        Some(entry) => answer(&view::explained(&entry, &*api.directory)),
+        None => absent(&key),
+    })
 }
 
 fn body(text: Option<String>, base64: Option<String>) -> Result<Bytes, Problem> {

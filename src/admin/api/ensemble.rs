@@ -41,8 +41,7 @@ struct Session {
 }
 
 pub(super) async fn show(State(api): State<Api>) -> Response {
-    let view = View::from(api.operator.describe().await);
-    answer(serde_json::to_string(&view).expect("names are strings, and no value can fail"))
+    answer(&View::from(api.operator.describe().await))
 }
 
 // === impl View ===

@@ -2,21 +2,14 @@
 
 use axum::extract::{Request, State};
 use oncegate_core::telemetry::Act;
-use serde::Deserialize;
 
 use super::{
+    super::types::Erase,
     Answered, Api, answer, body,
     keys::PathKey,
     view,
     visitor::{Visitor, carry_out},
 };
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Erase {
-    reason: String,
-    actor: Option<String>,
-}
 
 pub(super) async fn erase(
     State(api): State<Api>,
@@ -31,7 +24,7 @@ pub(super) async fn erase(
             Ok(Some(entry)) if entry.watched_response().is_some() => entry,
             Ok(_) | Err(_) => api.operator.erase(key).await?,
         };
-        Ok(answer(view::entry(&entry, &*api.directory)))
+        Ok(answer(&view::explained(&entry, &*api.directory)))
     };
     carry_out(visitor.audit(Act::Erase, key, reason, actor)?, erased).await
 }

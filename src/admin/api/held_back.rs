@@ -5,9 +5,12 @@ use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 use oncegate_core::domain::{KeyId, Timestamp};
 use oncegate_ledger::Entry;
 use oncegate_tower::watch::{Row, Table};
-use serde_json::{Value, json};
 
 use super::{Api, view};
+use crate::admin::{
+    types::{BlockedKey, HeldBack, Report, Responses},
+    verdict,
+};
 
 /// The most blocked keys that one report reads from the ledger.
 const MAX_READS: usize = 50;
@@ -24,13 +27,13 @@ const SAME_KEY_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct Tables {
     /// By table and route, and then by label.
     counts: BTreeMap<(Table, String), BTreeMap<String, u64>>,
-    keys: BTreeMap<KeyId, BlockedKey>,
+    keys: BTreeMap<KeyId, LastBlock>,
     /// Whether a gateway's list of orders was full.
     may_lack_orders: bool,
 }
 
 /// The last request that a key has blocked.
-struct BlockedKey {
+struct LastBlock {
     is_order: bool,
     at: Timestamp,
     reason: String,
@@ -58,47 +61,47 @@ impl Tables {
             && let Ok(id) = id.parse()
             && self.keys.get(&id).is_none_or(|known| known.at < at)
         {
-            self.keys.insert(id, BlockedKey { is_order, at, reason: reason.to_owned() });
+            self.keys.insert(id, LastBlock { is_order, at, reason: reason.to_owned() });
         }
     }
 
-    pub(super) async fn add_to(self, report: &mut Value, api: &Api) {
-        for member in ["responses", "stored_5xx", "blocked", "held_back", "would_hold_back"] {
-            report[member] = json!({});
-        }
-        for ((table, route), rows) in self.counts {
+    pub(super) fn add_counts_to(&mut self, report: &mut Report) {
+        for ((table, route), rows) in std::mem::take(&mut self.counts) {
             match table {
                 Table::Responses => {
                     let count = |label| rows.get(label).copied().unwrap_or_default();
                     let (stored, released) = (count(Row::STORED), count(Row::RELEASED));
                     if let failures @ 1.. = count(Row::STORED_5XX) {
-                        report["stored_5xx"][&route] = failures.into();
+                        report.stored_5xx.insert(route.clone(), failures);
                     }
-                    report["responses"][route] = json!({ "stored": stored, "released": released });
+                    report.responses.insert(route, Responses { stored, released });
                 }
                 Table::HeldBack => {
                     let blocked = rows.iter().filter(|(label, _)| Row::is_blocked(label));
                     if let sum @ 1.. = blocked.map(|(_, count)| count).sum::<u64>() {
-                        report["blocked"][&route] = sum.into();
+                        report.blocked.insert(route.clone(), sum);
                     }
-                    report["held_back"][route] = bounded(rows);
+                    report.held_back.insert(route, bounded(rows));
                 }
-                Table::Watched => report["would_hold_back"][route] = bounded(rows),
+                Table::Watched => drop(report.would_hold_back.insert(route, bounded(rows))),
                 Table::BlockedKey | Table::BlockedOrder => {}
             }
         }
+    }
+
+    pub(super) async fn add_keys_to(self, report: &mut Report, api: &Api) {
         let last = self.keys.values().filter(|key| key.is_order).map(|key| key.at).max();
-        report["last_blocked_at"] = last.map(Timestamp::to_rfc3339).into();
-        let is_reuse = |key: &BlockedKey| key.is_order && key.reason == Row::KEY_REUSED;
-        report["orders_were_reused"] = self.keys.values().any(is_reuse).into();
+        report.last_blocked_at = last.map(Timestamp::to_rfc3339);
+        let is_reuse = |key: &LastBlock| key.is_order && key.reason == Row::KEY_REUSED;
+        report.orders_were_reused = self.keys.values().any(is_reuse);
         let (shown, has_read_orders) = still_blocking(self.keys, api).await;
-        report["blocked_keys"] = shown.into();
-        report["blocked_keys_complete"] = (has_read_orders && !self.may_lack_orders).into();
+        report.blocked_keys = shown;
+        report.blocked_keys_complete = has_read_orders && !self.may_lack_orders;
     }
 }
 
 /// The most frequent rows first. The rarest ones are added up by their class.
-fn bounded(rows: BTreeMap<String, u64>) -> Value {
+fn bounded(rows: BTreeMap<String, u64>) -> Vec<HeldBack> {
     let (mut classes, own): (BTreeMap<_, _>, _) =
         rows.into_iter().partition(|(label, _)| label == Row::class_of(label));
     let mut rows: Vec<(String, u64)> = own.into_iter().collect();
@@ -108,46 +111,54 @@ fn bounded(rows: BTreeMap<String, u64>) -> Value {
     }
     let row = |(label, count): (String, u64)| {
         // Without the status of the first response, nobody can know.
-        let is_blocked = (Row::class_of(&label) != "other").then(|| Row::is_blocked(&label));
-        let mut row = json!({ "cause": label, "count": count, "blocked": is_blocked });
-        if let Some((cause, then)) = label.split_once(Row::THEN) {
-            (row["cause"], row["then"]) = (cause.into(), then.into());
-        }
-        row
+        let blocked = (Row::class_of(&label) != "other").then(|| Row::is_blocked(&label));
+        let (cause, then) = label.split_once(Row::THEN).unzip();
+        let (cause, then) = (cause.unwrap_or(&label).to_owned(), then.map(str::to_owned));
+        HeldBack { cause, then, count, blocked, ..HeldBack::default() }
     };
     rows.into_iter().chain(classes).map(row).collect()
 }
 
-/// Orders first, and of those the newest. Reads each key by its id, so it needs no scan. Also returns
-/// whether it has read all orders.
-async fn still_blocking(keys: BTreeMap<KeyId, BlockedKey>, api: &Api) -> (Vec<Value>, bool) {
+/// Orders first, and of those the newest. Paid orders come last, so that they push no blocked buyer out. Reads each
+/// key by its id, so it needs no scan. Also returns whether it has read all orders.
+async fn still_blocking(keys: BTreeMap<KeyId, LastBlock>, api: &Api) -> (Vec<BlockedKey>, bool) {
     let mut unread_orders = keys.values().filter(|key| key.is_order).count();
     let mut keys: Vec<_> = keys.into_iter().collect();
     keys.sort_by_key(|(_, key)| Reverse((key.is_order, key.at)));
-    let mut shown = Vec::new();
-    for (id, blocked) in keys.into_iter().take(MAX_READS) {
+    let (mut shown, mut paid) = (Vec::new(), Vec::new());
+    for (id, last) in keys.into_iter().take(MAX_READS) {
         let read = api.operator.show(id).await;
-        unread_orders -= usize::from(blocked.is_order && read.is_ok());
+        unread_orders -= usize::from(last.is_order && read.is_ok());
         let key = match read {
-            Ok(Some(entry)) if blocked.is_still(&entry) => view::value(&entry, &*api.directory),
+            Ok(Some(entry)) if last.is_still(&entry) => Some(view::key(&entry, &*api.directory)),
             Ok(_) => continue,
             // It may still block, and the counts are true without it.
-            Err(_) => Value::Null,
+            Err(_) => None,
         };
-        let (BlockedKey { is_order, at, reason }, is_unread) = (blocked, key.is_null());
-        let (id, at) = (id.to_string(), at.to_rfc3339());
-        shown.push(json!({ "id": id, "order": is_order, "at": at, "cause": reason, "key": key }));
+        let is_unread = key.is_none();
+        let blocked = BlockedKey {
+            id: id.to_string(),
+            order: last.is_order,
+            at: last.at.to_rfc3339(),
+            cause: last.reason,
+            key,
+            own_decline: false,
+            advice: None,
+        };
+        if verdict::is_second_payment(&blocked) { &mut paid } else { &mut shown }.push(blocked);
         // A ledger that fails would make each further read wait, too.
         if is_unread || shown.len() == MAX_SHOWN {
             break;
         }
     }
+    shown.append(&mut paid);
+    shown.truncate(MAX_SHOWN);
     (shown, unread_orders == 0)
 }
 
-// === impl BlockedKey ===
+// === impl LastBlock ===
 
-impl BlockedKey {
+impl LastBlock {
     /// False if the key was released, and has run again.
     fn is_still(&self, entry: &Entry) -> bool {
         if self.reason == Row::KEY_REUSED {

@@ -13,17 +13,17 @@ use oncegate_core::{
     telemetry::{Act, Noted, noted},
 };
 use oncegate_ledger::{DecideError, Entry, KeyState, Query};
-use serde::Deserialize;
 use tokio::task::spawn_blocking;
 
 use super::{
     super::{
         KeyName, NameError, check_id_to_decide,
         problem::{Code, Problem},
+        types::{HeaderLines, Lookup},
     },
     Answered, Api, answer, body,
     find::Searches,
-    view,
+    json, view,
 };
 
 const DEFAULT_PAGE: usize = 100;
@@ -31,23 +31,6 @@ const MAX_PAGE: usize = 1000;
 
 /// The threads that format a page. A search uses as many.
 const THREADS: usize = 2;
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Lookup {
-    route: String,
-    key: String,
-    #[serde(default)]
-    scope: BTreeMap<String, Lines>,
-}
-
-/// One header line, or several of one name.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Lines {
-    One(String),
-    Several(Vec<String>),
-}
 
 /// The key id in the path of a request.
 pub(super) struct PathKey(pub(super) KeyId);
@@ -87,16 +70,16 @@ pub(super) async fn list(
     State((api, searches)): State<(Api, Arc<Searches>)>,
     RawQuery(query): RawQuery,
 ) -> Answered {
-    let query = parse(&query.unwrap_or_default())?;
+    let (query, explain) = parse(&query.unwrap_or_default())?;
     if query.after.is_none() {
-        return page(&api, query).await;
+        return page(&api, query, explain).await;
     }
-    searches.pace.turn(&*api.directory, page(&api, query)).await
+    searches.pace.turn(&*api.directory, page(&api, query, explain)).await
 }
 
 /// Decrypts on other threads, because this runtime also sends the ledger's heartbeats. If the future is
 /// dropped, they finish their keys.
-async fn page(api: &Api, query: Query) -> Answered {
+async fn page(api: &Api, query: Query, explain: bool) -> Answered {
     let mut page = api.operator.list(query).await?;
     let (mut tasks, part_size) = (Vec::new(), page.entries.len().div_ceil(THREADS));
     let mut entries = std::mem::take(&mut page.entries).into_iter().peekable();
@@ -104,7 +87,7 @@ async fn page(api: &Api, query: Query) -> Answered {
         // Each thread owns its keys, so that it also frees them.
         let part: Vec<Entry> = entries.by_ref().take(part_size).collect();
         let directory = Arc::clone(&api.directory);
-        tasks.push(spawn_blocking(move || view::elements(&part, &*directory)));
+        tasks.push(spawn_blocking(move || view::elements(&part, explain, &*directory)));
     }
     let mut parts = Vec::new();
     for task in tasks {
@@ -113,7 +96,7 @@ async fn page(api: &Api, query: Query) -> Answered {
             part.map_err(|_| Problem::new(Code::Internal, "the page could not be formatted"))?,
         );
     }
-    Ok(answer(view::page(&page, &parts)))
+    Ok(json(view::page(page, &parts)))
 }
 
 pub(super) async fn show(State(api): State<Api>, PathKey(key): PathKey) -> Answered {
@@ -131,7 +114,7 @@ pub(super) async fn lookup(State(api): State<Api>, request: Request) -> Answered
     {
         entry = find(&api, &plain).await?.1;
     }
-    Ok(answer(view::entry(&entry.ok_or_else(|| absent(&key))?, &*api.directory)))
+    Ok(answer(&view::explained(&entry.ok_or_else(|| absent(&key))?, &*api.directory)))
 }
 
 /// Returns the id of a name, and the entry with the outcome of its operation.
@@ -183,7 +166,7 @@ async fn show_first(api: &Api, keys: Vec<KeyId>) -> Result<Option<Entry>, Proble
 
 pub(super) async fn shown(api: &Api, key: KeyId) -> Result<Response, Problem> {
     match api.operator.show(key).await? {
-        Some(entry) => Ok(answer(view::entry(&entry, &*api.directory))),
+        Some(entry) => Ok(answer(&view::explained(&entry, &*api.directory))),
         None => Err(absent(&key)),
     }
 }
@@ -201,9 +184,10 @@ fn released(key: &KeyId) -> Option<String> {
     Some(format!("; {operator} released it at {}", at.to_rfc3339()))
 }
 
-fn parse(query: &str) -> Result<Query, Problem> {
+/// Also returns whether the keys get their verdicts.
+fn parse(query: &str) -> Result<(Query, bool), Problem> {
     let mut parsed = Query { limit: DEFAULT_PAGE, ..Query::default() };
-    let mut status = None;
+    let (mut status, mut explain) = (None, false);
     for (name, value) in form_urlencoded::parse(query.as_bytes()) {
         match &*name {
             "state" => {
@@ -245,10 +229,13 @@ fn parse(query: &str) -> Result<Query, Problem> {
                     Problem::bad_request(format_args!("limit: write 1 to {MAX_PAGE}"))
                 })?;
             }
+            "explain" => {
+                let wrong = |_| Problem::bad_request("explain: write true or false");
+                explain = value.parse().map_err(wrong)?;
+            }
             "after" => parsed.after = Some(value.into_owned()),
             _ => {
-                let detail =
-                    "the query may have state, route, cause, status, since, order, limit and after";
+                let detail = "the query may have state, route, cause, status, since, order, limit, after and explain";
                 return Err(Problem::bad_request(detail));
             }
         }
@@ -257,9 +244,9 @@ fn parse(query: &str) -> Result<Query, Problem> {
         return Err(Problem::bad_request("order: only unknown keys can be listed by their age"));
     }
     match (status, parsed.state, &parsed.cause) {
-        (None, ..) => Ok(parsed),
+        (None, ..) => Ok((parsed, explain)),
         (Some(_), None | Some(KeyState::Completed), None) => {
-            Ok(Query { state: Some(KeyState::Completed), status, ..parsed })
+            Ok((Query { state: Some(KeyState::Completed), status, ..parsed }, explain))
         }
         (Some(_), ..) => Err(Problem::bad_request(
             "status: only completed keys have one; for unknown keys, write a cause like status-503",
@@ -268,11 +255,11 @@ fn parse(query: &str) -> Result<Query, Problem> {
 }
 
 /// Errors never contain a value, which can be a credential.
-fn add_caller(key: &mut KeyName, scope: BTreeMap<String, Lines>) -> Result<(), Problem> {
+fn add_caller(key: &mut KeyName, scope: BTreeMap<String, HeaderLines>) -> Result<(), Problem> {
     for (name, lines) in scope {
         let lines = match lines {
-            Lines::One(line) => vec![line],
-            Lines::Several(lines) => lines,
+            HeaderLines::One(line) => vec![line],
+            HeaderLines::Several(lines) => lines,
         };
         if let Some(kind) = CertificateName::parse(&name) {
             for line in lines {

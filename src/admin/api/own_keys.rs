@@ -22,7 +22,7 @@ pub(super) async fn in_flight(State(api): State<Api>) -> Answered {
     let mut entries = read(&api, &keys, MAX_IN_FLIGHT).await?;
     // Others have ended meanwhile.
     entries.retain(|entry| entry.state == KeyState::InProgress);
-    Ok(answer(view::in_flight(keys.len(), &entries, &*api.directory)))
+    Ok(answer(&view::own_keys(keys.len(), &entries, &*api.directory)))
 }
 
 pub(super) async fn newest(State(api): State<Api>, RawQuery(query): RawQuery) -> Answered {
@@ -42,7 +42,7 @@ pub(super) async fn newest(State(api): State<Api>, RawQuery(query): RawQuery) ->
     // An alias shows its key.
     let mut seen = HashSet::new();
     entries.retain(|entry| seen.insert(entry.key));
-    Ok(answer(view::in_flight(keys.len(), &entries, &*api.directory)))
+    Ok(answer(&view::own_keys(keys.len(), &entries, &*api.directory)))
 }
 
 /// Reads the first `limit` keys, and leaves out those that are gone. Cancel safe: it only reads.

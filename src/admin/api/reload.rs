@@ -1,12 +1,12 @@
 //! Reloads the configuration file, like SIGHUP, and returns the verdict.
 
 use axum::extract::State;
-use serde_json::json;
 
 use super::{
     super::{
         Reloaded,
         problem::{Code, Problem},
+        types::ReloadResult,
     },
     Answered, Api, answer,
     visitor::Visitor,
@@ -19,7 +19,6 @@ pub(super) async fn reload(State(api): State<Api>, visitor: Visitor) -> Answered
         let refused = "reload refused, the old configuration stays in effect";
         Problem::new(Code::ReloadRefused, format!("{refused}:\n{}", reasons.join("\n")))
     })?;
-    let gateway = api.directory.gateway();
-    let result = json!({ "gateway": &*gateway, "warnings": warnings, "unchanged": is_unchanged });
-    Ok(answer(result.to_string()))
+    let gateway = api.directory.gateway().to_string();
+    Ok(answer(&ReloadResult { gateway, warnings, unchanged: is_unchanged }))
 }

@@ -1,34 +1,49 @@
 //! Shows what the gateway did in the last 15 minutes, for charts.
 
+use std::collections::BTreeMap;
+
 use axum::{extract::State, response::Response};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::answer;
 use crate::telemetry::{Latency, Metrics, SAMPLE_INTERVAL, Sample};
 
+#[derive(Serialize)]
+struct View {
+    interval_seconds: u64,
+    samples: Vec<SampleView>,
+}
+
+#[derive(Serialize)]
+struct SampleView {
+    at: String,
+    seconds: f64,
+    requests: BTreeMap<String, u64>,
+    /// By phase.
+    ledger: BTreeMap<&'static str, Option<Latency>>,
+    upstream: Option<Latency>,
+    keys_in_flight: u64,
+    waiters: u64,
+}
+
 pub(super) async fn show(State(metrics): State<Metrics>) -> Response {
-    let samples: Vec<Value> = metrics.samples().iter().map(sample).collect();
-    let interval = SAMPLE_INTERVAL.as_secs();
-    answer(json!({ "interval_seconds": interval, "samples": samples }).to_string())
+    let samples = metrics.samples().into_iter().map(SampleView::from).collect();
+    answer(&View { interval_seconds: SAMPLE_INTERVAL.as_secs(), samples })
 }
 
-fn sample(sample: &Sample) -> Value {
-    let phase = |name| sample.ledger.get(name).copied().map(latency);
-    json!({
-        "at": sample.at.to_rfc3339(),
-        "seconds": sample.elapsed.as_secs_f64(),
-        "requests": sample.requests,
-        "ledger": {
-            "begin": phase("begin"),
-            "wait": phase("wait"),
-            "commit": phase("commit"),
-        },
-        "upstream": sample.upstream.map(latency),
-        "keys_in_flight": sample.keys_in_flight,
-        "waiters": sample.waiters,
-    })
-}
+// === impl SampleView ===
 
-pub(super) fn latency(Latency { count, p50, p99 }: Latency) -> Value {
-    json!({ "count": count, "p50": p50, "p99": p99 })
+impl From<Sample> for SampleView {
+    fn from(sample: Sample) -> Self {
+        let phases = ["begin", "wait", "commit"];
+        Self {
+            at: sample.at.to_rfc3339(),
+            seconds: sample.elapsed.as_secs_f64(),
+            ledger: phases.map(|phase| (phase, sample.ledger.get(phase).copied())).into(),
+            requests: sample.requests,
+            upstream: sample.upstream,
+            keys_in_flight: sample.keys_in_flight,
+            waiters: sample.waiters,
+        }
+    }
 }

@@ -1,52 +1,85 @@
-//! Shows what this gateway is, and whether it is ready.
+//! Shows what this gateway is, whether it is ready, and how it treats each route.
+
+use std::time::Duration;
 
 use axum::{extract::State, response::Response};
-use serde_json::json;
+use oncegate_core::{domain::Code, telemetry::Outcome};
 
-use super::{super::Readiness, Api, answer, visitor::Visitor};
-use crate::{admin::RouteSummary, telemetry::Metrics};
+use super::{Api, answer, visitor::Visitor};
+use crate::{
+    admin::{
+        Readiness,
+        types::{RefusedLately, Status},
+        verdict,
+    },
+    telemetry::{Metrics, Sample},
+};
 
-pub(super) async fn show(
-    State((api, readiness, metrics)): State<(Api, Readiness, Metrics)>,
-    visitor: Visitor,
-) -> Response {
-    let census = api.look().await.ok().map(|look| look.census);
-    let trouble = readiness.check(true).err().map(|reason| reason.to_string());
-    let switched_off = api.directory.switched_off();
-    let routes = api.directory.routes().into_iter().map(
-        |RouteSummary { name, is_protected, scope, has_probe }| {
-            let mode = switched_off.get(&name);
-            let protected = is_protected && mode.is_none();
-            let mut route =
-                json!({ "name": name, "protected": protected, "scope": scope, "probe": has_probe });
-            if let Some(mode) = mode {
-                route["mode"] = json!(mode);
-            }
-            if api.directory.is_circuit_open(&name) {
-                route["circuit_open"] = true.into();
-            }
-            let suspended = api.directory.suspended(&name);
-            if !suspended.is_empty() {
-                route["suspended"] = json!(suspended);
-            }
-            route
-        },
-    );
-    let status = json!({
-        "version": env!("CARGO_PKG_VERSION"),
-        "gateway": &*api.directory.gateway(),
-        "started_at": metrics.started_at().to_rfc3339(),
-        "uptime_seconds": metrics.uptime().as_secs(),
-        "ready": trouble.is_none(),
-        "trouble": trouble,
-        "ledger_trouble": readiness.ledger_trouble(),
-        "store_used_percent": metrics.store_used_percent(),
-        "unknown_keys": census.map(|it| it.unknown),
-        "keys_awaiting_retry": census.map(|it| it.awaiting_retry),
-        "keys_ignored": metrics.keys_ignored(),
-        "operator": visitor.operator.as_deref(),
-        "role": visitor.role.as_str(),
-        "routes": routes.collect::<Vec<_>>(),
+/// What a status is read from.
+#[derive(Clone)]
+pub(super) struct Gateway {
+    pub(super) api: Api,
+    pub(super) readiness: Readiness,
+    pub(super) metrics: Metrics,
+}
+
+pub(super) async fn show(State(gateway): State<Gateway>, visitor: Visitor) -> Response {
+    let status = gateway.status(&visitor).await;
+    answer(&Status { notices: verdict::of_status(&status), ..status })
+}
+
+/// `samples` has the oldest first.
+fn refused_lately(samples: &[Sample]) -> RefusedLately {
+    let mut age = Duration::ZERO;
+    let recent = samples.iter().rev().take_while(|sample| {
+        let is_recent = age.as_secs() < RefusedLately::SECONDS;
+        age += sample.elapsed;
+        is_recent
     });
-    answer(status.to_string())
+    let recent: Vec<_> = recent.collect();
+    let count = |code| {
+        let outcome = Outcome::Refused(code).label();
+        recent.iter().filter_map(|sample| sample.requests.get(outcome)).sum()
+    };
+    RefusedLately {
+        ledger_unavailable: count(Code::LedgerUnavailable),
+        overloaded: count(Code::Overloaded),
+        verifier_unavailable: count(Code::VerifierUnavailable),
+        upstream_unreachable: count(Code::UpstreamUnreachable),
+    }
+}
+
+// === impl Gateway ===
+
+impl Gateway {
+    /// It has no notices yet.
+    pub(super) async fn status(&self, visitor: &Visitor) -> Status {
+        let Self { api, readiness, metrics } = self;
+        let census = api.look().await.ok().map(|look| look.census);
+        let undecided = match census {
+            Some(_) => api.known.lock().await.undecided(&*api.directory),
+            None => Vec::new(),
+        };
+        let trouble = readiness.check(true).err().map(|reason| reason.to_string());
+        Status {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            gateway: api.directory.gateway().to_string(),
+            started_at: metrics.started_at().to_rfc3339(),
+            uptime_seconds: metrics.uptime().as_secs(),
+            ready: trouble.is_none(),
+            trouble,
+            ledger_trouble: readiness.ledger_trouble(),
+            store_used_percent: metrics.store_used_percent(),
+            unknown_keys: census.map(|it| it.unknown),
+            keys_awaiting_retry: census.map(|it| it.awaiting_retry),
+            undecided,
+            keys_ignored: metrics.keys_ignored(),
+            refused_lately: refused_lately(&metrics.samples()),
+            was_unprotected: api.directory.was_unprotected(),
+            operator: visitor.operator.as_deref().map(str::to_owned),
+            role: visitor.role.as_str().to_owned(),
+            routes: api.directory.routes(),
+            notices: Vec::new(),
+        }
+    }
 }

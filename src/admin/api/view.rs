@@ -1,164 +1,78 @@
 //! Shows a key: facts about its request and answer, never their bytes.
 
-use std::{borrow::Cow, collections::BTreeMap, ops::Not, time::Duration};
+use std::time::Duration;
 
 use oncegate_core::{
-    domain::{
-        BodyMode, Cause, Clock, Forwarded, KeyId, NoteKind, Probed, Timestamp,
-        is_releasable_failure,
-    },
+    domain::{BodyMode, Clock, Forwarded, NoteKind, Probed, Timestamp, is_releasable_failure},
     telemetry::{Act, Noted, noted},
 };
-use oncegate_ledger::{Answer, Entry, KeyState, Page};
-use serde::Serialize;
-use serde_json::{Value, json};
+use oncegate_ledger::{self as ledger, Answer, Entry, KeyState};
 
-use crate::admin::Directory;
+use crate::admin::{
+    Directory,
+    types::{
+        self, HeldRelease, Key, KeyRequest, KeyResponse, NotResent, OwnKeys, Page, Probe,
+        ReleaseCondition, State, Watched,
+    },
+    verdict,
+};
 
 /// Enough for the text of most keys.
 const KEY_BYTES: usize = 1280;
 
-const INFALLIBLE: &str = "names are strings, and no value can fail";
-
-/// The members, in the order in which a person reads them.
-#[derive(Serialize)]
-struct View<'a> {
-    id: String,
-    state: &'static str,
-    route: String,
-    attempt: u32,
-    fencing_token: u64,
-    /// Whether an attempt before this one may have reached the upstream.
-    earlier_attempt_may_have_run: bool,
-    gateway: String,
-    request_id: String,
-    trace_id: Option<String>,
-    begun_at: Option<String>,
-    since: String,
-    age_seconds: u64,
-    /// For how long the upstream may still be working on an unknown attempt.
-    may_still_run_seconds: u64,
-    expires_at: Option<String>,
-    cause: Option<Cow<'static, str>>,
-    /// Set while the next retry is sent, so that no person is needed.
-    awaits_retry_until: Option<String>,
-    /// Why a route that resends unknown keys doesn't resend this one.
-    not_resent: Option<Value>,
-    /// Whether the attempts of an unknown key have carried a receipt, which the key can outlive.
-    #[serde(skip_serializing_if = "Not::not")]
-    sent_with_receipt: bool,
-    probe: Option<Value>,
-    /// What `release_after` still needs.
-    release_after: Option<Value>,
-    /// The operator who stored the answer, or took the lock from its holder.
-    decided_by: Option<String>,
-    erased_by: Option<String>,
-    waiters: usize,
-    request: RequestView<'a>,
-    references: BTreeMap<String, String>,
-    response: Option<ResponseView<'a>>,
-    /// Only for a request of shadow mode, which has no stored response.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    watched: Option<WatchedView>,
+/// The key with its verdict.
+pub(super) fn explained(entry: &Entry, directory: &dyn Directory) -> Key {
+    with_verdict(key(entry, directory), directory)
 }
 
-#[derive(Serialize)]
-struct WatchedView {
-    /// The status, and for a redirect its masked path. `None` if no whole response came in time.
-    returned: Option<String>,
+pub(super) fn with_verdict(key: Key, directory: &dyn Directory) -> Key {
+    let route = directory.route(&key.route);
+    let verdict = verdict::of_key(&key, route.as_ref(), &directory.was_unprotected());
+    Key { verdict: Some(Box::new(verdict)), ..key }
 }
 
-#[derive(Serialize)]
-struct RequestView<'a> {
-    compared_body: &'static str,
-    compared_headers: Vec<&'a str>,
-    fingerprint: String,
-    key: Option<String>,
-    #[serde(skip_serializing_if = "Not::not")]
-    keyless: bool,
-    method: Option<&'a str>,
-    path: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-#[expect(clippy::struct_excessive_bools, reason = "they are members of the API")]
-struct ResponseView<'a> {
-    body_bytes: Option<usize>,
-    encrypted: bool,
-    erased: bool,
-    headers: Vec<&'a str>,
-    #[serde(skip_serializing_if = "Not::not")]
-    order: bool,
-    releasable: bool,
-    #[serde(skip_serializing_if = "Not::not")]
-    releasable_by_id: bool,
-    replayable: bool,
-    status: u16,
-}
-
-#[derive(Serialize)]
-struct InFlightView<'a> {
-    count: usize,
-    keys: Vec<View<'a>>,
-}
-
-pub(super) fn entry(entry: &Entry, directory: &dyn Directory) -> String {
-    text(&view(entry, directory))
-}
-
-pub(super) fn value(entry: &Entry, directory: &dyn Directory) -> Value {
-    json!(view(entry, directory))
-}
-
-/// Some of the `count` keys that this gateway executes, or began last.
-pub(super) fn in_flight(count: usize, entries: &[Entry], directory: &dyn Directory) -> String {
-    let keys = entries.iter().map(|entry| view(entry, directory)).collect();
-    text(&InFlightView { count, keys })
+pub(super) fn own_keys(count: usize, entries: &[Entry], directory: &dyn Directory) -> OwnKeys {
+    OwnKeys { count, keys: entries.iter().map(|entry| explained(entry, directory)).collect() }
 }
 
 /// Some keys of a page, with commas between them.
-pub(super) fn elements(entries: &[Entry], directory: &dyn Directory) -> String {
+pub(super) fn elements(entries: &[Entry], explain: bool, directory: &dyn Directory) -> String {
+    let show = if explain { explained } else { key };
     let mut json = Vec::with_capacity(entries.len() * KEY_BYTES);
     for entry in entries {
         if !json.is_empty() {
             json.push(b',');
         }
-        serde_json::to_writer(&mut json, &view(entry, directory)).expect(INFALLIBLE);
+        serde_json::to_writer(&mut json, &show(entry, directory))
+            .expect("names are strings, and no value can fail");
     }
     String::from_utf8(json).expect("JSON is UTF-8")
 }
 
 /// Joins the `parts` of a page, which are the [`elements`] of all its keys.
-///
-/// `next` comes last, because `keys list` looks for it there to ask for the next page early.
-pub(super) fn page(page: &Page, parts: &[String]) -> String {
-    let unreadable: Vec<_> = page.unreadable.iter().map(ToString::to_string).collect();
-    let end = format!(r#"],"unreadable":{},"next":{}}}"#, text(&unreadable), text(&page.next));
+pub(super) fn page(page: ledger::Page, parts: &[String]) -> String {
+    let unreadable = page.unreadable.iter().map(ToString::to_string).collect();
+    let empty = types::write(&Page::<Key> { keys: Vec::new(), unreadable, next: page.next });
+    let (start, end) = empty.split_at(r#"{"keys":["#.len());
     // The parts are large, so they are copied only once.
-    let mut pieces = vec![r#"{"keys":["#];
+    let mut pieces = vec![start];
     for (index, part) in parts.iter().enumerate() {
         if index > 0 {
             pieces.push(",");
         }
         pieces.push(part.as_str());
     }
-    pieces.push(end.as_str());
+    pieces.push(end);
     pieces.concat()
 }
 
-pub(super) fn absent(key: &KeyId) -> String {
-    json!({ "id": key.to_string(), "state": "absent" }).to_string()
-}
-
-fn text(view: &impl Serialize) -> String {
-    serde_json::to_string(view).expect(INFALLIBLE)
-}
-
-fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
+/// The key without its verdict.
+pub(super) fn key(entry: &Entry, directory: &dyn Directory) -> Key {
     let age = Clock::system().wall().since(entry.since);
-    let resent = directory.resent_until(entry);
-    let watched = entry.watched_response().map(|text| WatchedView { returned: returned(text) });
-    View {
+    let (resent, event) = (directory.resent_until(entry), directory.is_event(entry));
+    let watched = entry.watched_response().map(|text| Watched { returned: returned(text) });
+    let response = entry.answer.as_ref().filter(|_| watched.is_none());
+    Key {
         id: entry.key.to_string(),
         state: state(entry.state),
         route: entry.origin.route.to_string(),
@@ -173,27 +87,38 @@ fn view<'a>(entry: &'a Entry, directory: &dyn Directory) -> View<'a> {
         age_seconds: age.as_secs(),
         may_still_run_seconds: may_still_run(entry, age, directory),
         expires_at: entry.expires_at.map(Timestamp::to_rfc3339),
-        cause: entry.cause.map(Cause::code),
+        cause: entry.cause.map(|cause| cause.code().into_owned()),
         awaits_retry_until: resent.and_then(Result::ok).map(Timestamp::to_rfc3339),
         not_resent: resent
             .and_then(Result::err)
-            .map(|why| json!({ "reason": why.code(), "detail": why.to_string() })),
+            .map(|why| NotResent { reason: why.code().to_owned(), detail: why.to_string() }),
         sent_with_receipt: entry.state == KeyState::Unknown
             && entry.annex().resend.as_ref().is_some_and(|it| it.forwarded == Forwarded::Receipt),
-        probe: entry.probed.map(probe),
+        event,
+        probe: directory.probe_note(entry).map(probe),
         release_after: directory
             .release_condition(entry)
-            .map(|(missing, detail)| json!({ "missing": missing, "detail": detail })),
+            .map(|(missing, detail)| ReleaseCondition { missing: missing.to_owned(), detail }),
+        release_held_back: held_release(entry, directory),
         decided_by: decided_by(entry),
         erased_by: erased_by(entry),
         waiters: directory.waiters(&entry.key),
         request: request(entry, directory),
         references: directory.references(entry).into_iter().collect(),
-        response: entry.answer.as_ref().filter(|_| watched.is_none()).map(|it| {
-            response(it, entry.attempt, directory.is_event(entry), directory.is_order(entry))
-        }),
+        response: response
+            .map(|it| self::response(it, entry.attempt, event, directory.is_order(entry))),
         watched,
+        matched: None,
+        verdict: None,
     }
+}
+
+/// Why the release of this key needs a confirmation.
+pub(super) fn held_release(entry: &Entry, directory: &dyn Directory) -> Option<HeldRelease> {
+    // The probe also asks about the keys of a route that has got another name.
+    let has_probe = || directory.route(&entry.origin.route).is_none_or(|route| route.probe);
+    (entry.state == KeyState::Unknown)
+        .then(|| verdict::hold(directory.probe_note(entry), entry.annex(), has_probe))?
 }
 
 /// `None` if the text for the response to a watched request has no status.
@@ -234,25 +159,25 @@ fn erased_by(entry: &Entry) -> Option<String> {
     })
 }
 
-fn probe(Probed { result, times, since, last, .. }: Probed) -> Value {
-    json!({
-        "result": result.code(),
-        "detail": result.to_string(),
-        "times": times,
-        "since": since.to_rfc3339(),
-        "last": last.to_rfc3339(),
-    })
-}
-
-const fn state(state: KeyState) -> &'static str {
-    match state {
-        KeyState::InProgress => "in_progress",
-        KeyState::Unknown => "unknown",
-        KeyState::Completed => "completed",
+fn probe(note: Probed) -> Probe {
+    Probe {
+        result: note.result,
+        detail: note.reply().to_string(),
+        times: note.times,
+        since: note.since.to_rfc3339(),
+        last: note.last.to_rfc3339(),
     }
 }
 
-fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
+const fn state(state: KeyState) -> State {
+    match state {
+        KeyState::InProgress => State::InProgress,
+        KeyState::Unknown => State::Unknown,
+        KeyState::Completed => State::Completed,
+    }
+}
+
+fn request(entry: &Entry, directory: &dyn Directory) -> KeyRequest {
     let Entry { key: id, fingerprint, request, .. } = entry;
     let body = match fingerprint.recipe.mode {
         BodyMode::Raw => "raw",
@@ -261,35 +186,36 @@ fn request<'a>(entry: &'a Entry, directory: &dyn Directory) -> RequestView<'a> {
         BodyMode::Multipart => "multipart",
         BodyMode::None => "none",
     };
-    let headers: Vec<&str> =
-        fingerprint.recipe.headers.iter().map(http::HeaderName::as_str).collect();
     let (method, path) = entry.target().unzip();
-    RequestView {
-        compared_body: body,
-        compared_headers: headers,
+    KeyRequest {
+        compared_body: body.to_owned(),
+        compared_headers: names(&fingerprint.recipe.headers),
         fingerprint: hex::encode(fingerprint.digest),
         key: request.as_ref().and_then(|request| directory.client_key(id, &request.key)),
         keyless: id.is_keyless(),
-        method,
-        path,
+        method: method.map(str::to_owned),
+        path: path.map(str::to_owned),
     }
 }
 
-fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> ResponseView<'_> {
-    let headers = answer.headers.iter().map(http::HeaderName::as_str).collect();
+fn response(answer: &Answer, attempt: u32, is_event: bool, is_order: bool) -> KeyResponse {
     let is_failure = is_releasable_failure(answer.status, attempt);
-    // Scripts release each key that is `releasable`, so the other 4xx have a member of their own.
     let is_releasable =
         is_event || is_order || is_failure && matches!(answer.status.as_u16(), 404 | 405 | 500..);
-    ResponseView {
+    KeyResponse {
         body_bytes: answer.body,
         encrypted: answer.notes.contains(&NoteKind::Sealed),
         erased: answer.notes.contains(&NoteKind::Erased),
-        headers,
+        headers: names(&answer.headers),
+        next_hop: answer.notes.contains(&NoteKind::NextHop),
         order: is_order,
         releasable: is_releasable,
         releasable_by_id: is_failure && !is_releasable,
         replayable: answer.body.is_some(),
         status: answer.status.as_u16(),
     }
+}
+
+fn names(headers: &[http::HeaderName]) -> Vec<String> {
+    headers.iter().map(|name| name.as_str().to_owned()).collect()
 }

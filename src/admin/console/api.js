@@ -68,7 +68,7 @@ const pause = () => new Promise((resolve) => setTimeout(resolve, RETRY));
  * `isApart` don't count, and are returned in `apart`. With any of those, `keys` can exceed the limit.
  */
 export async function getKeys(query, limit, { isApart, maxPages = Infinity } = {}) {
-  const wanted = new URLSearchParams(query);
+  const wanted = new URLSearchParams({ ...query, explain: "true" });
   const keys = [];
   const apart = [];
   let next = null;

@@ -1,9 +1,9 @@
 // Lists the unknown keys that need no person, because their next retry is safe to send.
 // @ts-check
 
-import { element, find, firstAndInUse, list, write } from "./dom.js";
+import { element, find, firstAndInUse, list, withCode, write } from "./dom.js";
 import { referencesInLine } from "./references.js";
-import { age, day } from "./time.js";
+import { age } from "./time.js";
 import { cause, nameOf, requestOf, several } from "./words.js";
 
 /**
@@ -12,10 +12,10 @@ import { cause, nameOf, requestOf, several } from "./words.js";
  * @property {string} route
  * @property {string} since
  * @property {string} cause
- * @property {string} awaits_retry_until
  * @property {number} attempt
  * @property {number} fencing_token
  * @property {object} request
+ * @property {import("./words.js").Verdict} verdict
  * @property {Record<string, string>} references
  */
 
@@ -35,7 +35,7 @@ export function showAwaiting(keys, count, open) {
   write(find("awaiting-rest"), rest > 0 ? `${rest.toLocaleString("en")} more not shown.` : "");
   list(find("awaiting-keys"), shown, {
     id: (/** @type {Key} */ key) => key.id,
-    version: (/** @type {Key} */ key) => `${key.fencing_token} ${key.awaits_retry_until}`,
+    version: (/** @type {Key} */ key) => `${key.fencing_token} ${key.verdict.retry.text}`,
     create: (/** @type {Key} */ key) => row(key, open),
   });
 }
@@ -56,6 +56,6 @@ function row(key, open) {
     element("div", {}, age(key.since)),
     element("div", {}, referencesInLine(key), name, element("small", {}, requestOf(key))),
     element("div", {}, cause(key.cause), element("small", {}, `attempt ${key.attempt}`)),
-    element("div.note", {}, `Retries are sent until ${day(key.awaits_retry_until)}`),
+    element("div.note", {}, withCode(key.verdict.retry.text)),
   );
 }

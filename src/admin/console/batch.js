@@ -6,14 +6,15 @@ import { element, write } from "./dom.js";
 import { bodyToStore, checkJson } from "./fields.js";
 import { hasProbe } from "./gateway.js";
 import { referencesInLine } from "./references.js";
-import { capital, cause, hasFound, nameOf, requestOf } from "./words.js";
+import { whoDecided } from "./story.js";
+import { capital, cause, nameOf, requestOf } from "./words.js";
 
 /**
- * @typedef {import("./rows.js").Key & { fencing_token: number }} Key
+ * @typedef {import("./rows.js").Key & { fencing_token: number, release_held_back?: { detail: string } }} Key
  * @typedef {"resolve" | "release"} Action
  * @typedef {{ fields: object, status: number, isStopped: () => boolean }} Decision
  *
- * An `open` decision was sent, and may be stored. A `settled` key has a response that may be somebody else's.
+ * An `open` decision was sent, and may be stored. A `settled` key was decided, maybe by somebody else.
  * @typedef {"unsent" | "open" | "decided" | "settled" | "refused"} Outcome
  */
 
@@ -40,7 +41,7 @@ export class Row {
     this.key = key;
     this.#action = action;
     this.#changed = changed;
-    this.#state = element("span.result", {}, cause(key.cause));
+    this.#state = element("span.result", {}, key.release_held_back ? capital(key.release_held_back.detail) : cause(key.cause));
     const name = nameOf(key);
     this.#body = element("textarea", {
       rows: 1,
@@ -70,28 +71,27 @@ export class Row {
     const headers = body ? [["Content-Type", "application/json"]] : [];
     const response = this.#action === "resolve" ? { status, headers, body } : {};
     try {
-      if (this.#action === "release" && hasFound(await this.#askAgain())) {
-        return this.#show("refused", "The API knows this payment by now; look at the key again.");
-      }
+      if (this.#action === "release") await this.#askAgain();
       if (isStopped()) return this.#show("unsent", "Not sent");
       await this.#post(`keys/${id}/${this.#action}`, { ...fields, fencing_token, ...response });
       this.#show("decided", this.#action === "release" ? "Released" : "Stored");
     } catch (error) {
-      this.#fail(/** @type {Error & { code?: string }} */ (error));
+      await this.#fail(/** @type {Error & { code?: string }} */ (error));
     }
   }
 
-  /** The key as it is now. The payment can have appeared at the API since the gateway asked. */
+  /**
+   * The payment can have appeared at the API since the gateway asked. The gateway then holds the release back,
+   * as it does if this question fails.
+   */
   async #askAgain() {
     const { id, route } = this.key;
     try {
-      if (hasProbe(route)) return await this.#post(`keys/${id}/ask`, {});
+      if (hasProbe(route)) await this.#post(`keys/${id}/ask`, {});
     } catch (error) {
       // The question needs the credentials of the caller, or a reference that the request lacked.
       if (/** @type {{ code?: string }} */ (error).code !== "cannot-ask") throw error;
-      this.#show("unsent", "Not sent");
     }
-    return getOnce(`keys/${id}`);
   }
 
   /**
@@ -105,15 +105,28 @@ export class Row {
   }
 
   /** @param {Error & { code?: string }} error */
-  #fail(error) {
-    if (this.#action === "release" && error.code === "key-absent") return this.#show("decided", "Already free");
+  async #fail(error) {
     // A browser repeats a request whose connection broke, so this can be the reply to the second copy.
+    if (this.#action === "release" && error.code === "key-absent") {
+      return this.#showSettled("It was free already.");
+    }
     if (this.#action === "resolve" && error.code === "key-completed") {
-      return this.#show("settled", "It has a stored response already, which may not be yours.");
+      return this.#showSettled("It has a stored response already, which may not be yours.");
     }
     if (this.outcome !== "open" || !mayHaveHappened(error)) return this.#show("refused", `${capital(error.message)}.`);
     this.#doubt = `${MAY_BE[this.#action]}: ${error instanceof Refused ? error.message : "the gateway’s reply was lost"}.`;
     this.#show("open", this.#doubt);
+  }
+
+  /**
+   * Adds whose decision holds, if the gateway knows.
+   * @param {string} text
+   */
+  async #showSettled(text) {
+    this.#show("settled", text);
+    const past = await getOnce(`keys/${this.key.id}/events`).catch(() => null);
+    const decision = past && whoDecided(past.events, this.key.fencing_token);
+    if (decision) this.#show("settled", `${text} ${decision}`);
   }
 
   /** Reads a key whose decision is open, to see what became of it. Waits as long as the gateway is away. */
@@ -122,14 +135,14 @@ export class Row {
     if (!now) return;
     const isRelease = this.#action === "release";
     if (now.state === "absent") {
-      if (isRelease) this.#show("decided", "Free now, although the gateway did not confirm it.");
-      else this.#show("open", `${this.#doubt} The key is free now, so the next retry runs the payment.`);
+      if (isRelease) await this.#showSettled("Free now, although the gateway did not confirm it.");
+      else this.#show("open", `${this.#doubt} The key is free now. ${this.key.verdict.after_release.text}`);
     } else if (now.fencing_token !== this.key.fencing_token) {
       this.#show("open", `${this.#doubt} Another attempt has begun since, so look at the key.`);
     } else if (now.state === "completed") {
       const stored = `It has a stored ${now.response?.status ?? "response"} now`;
       if (isRelease) this.#show("refused", `Not released. ${stored}.`);
-      else this.#show("settled", `${stored}, which may not be yours.`);
+      else await this.#showSettled(`${stored}, which may not be yours.`);
     } else {
       this.#show("open", `${this.#doubt} The key had not changed afterwards. If it stays in the list, decide again.`);
     }

@@ -15,12 +15,19 @@ import {
 } from "./fields.js";
 import { pointAt } from "./focus.js";
 import { openDialog } from "./history.js";
-import { admin, quoted, several } from "./words.js";
+import { admin, quoted, routesNamed, several } from "./words.js";
 
 const dialog = find("bulk");
 
 /** Decisions at once. Browsers open 6 connections to a gateway, and the rest of the page needs one. */
 const MAX_AT_ONCE = 5;
+
+/** The sentence of a verdict that `pick` chooses. If it differs between the keys, each is named with its routes. */
+function ofAll(keys, pick) {
+  const byText = [...Map.groupBy(keys, ({ verdict }) => pick(verdict))];
+  if (byText.length === 1) return byText[0][0];
+  return byText.map(([text, some]) => `On ${routesNamed([...new Set(some.map(({ route }) => route))])}: ${text}`).join(" ");
+}
 
 /** What differs between the two decisions. */
 const ACTIONS = {
@@ -29,11 +36,9 @@ const ACTIONS = {
     button: (count) => `Store ${several(count, "response")}`,
     result: (count) => `Stored ${several(count, "response")}.`,
     doubt: "may be stored",
-    fields: (status) => [
-      consequence(
-        "Each retry gets the response that you write here. The payments do not run again.",
-        "Stored responses are final.",
-      ),
+    settled: (count) => `${several(count, "key has", "keys have")} a stored response that may not be yours.`,
+    fields: (status, keys) => [
+      consequence(ofAll(keys, (it) => it.after_resolve.text), "Stored responses are final."),
       element("div.short", {}, field("Status of all responses", status)),
       element("p.note", {}, "An empty body is stored as {}, unless the status has no body."),
     ],
@@ -45,12 +50,9 @@ const ACTIONS = {
     button: (count) => `Release ${several(count, "key")}`,
     result: (count) => `Released ${several(count, "key")}.`,
     doubt: "may be released",
+    settled: (count) => `${several(count, "key is", "keys are")} free by a decision that may not be yours.`,
     fields: (_status, keys) => [
-      consequence(
-        "The next retry of each runs the payment.",
-        "Payments that ran after all run twice.",
-        true,
-      ),
+      consequence(ofAll(keys, (it) => it.after_release.text), ofAll(keys, (it) => it.release.risk), true),
       beforeRelease(keys),
       confirmation("I have checked at the API that none of these payments ran."),
     ],
@@ -171,7 +173,7 @@ class Batch {
       this.#wasStopped && "Stopped.",
       this.#texts.result(count("decided")),
       open && `${open} ${this.#texts.doubt}: see above.`,
-      settled && `${several(settled, "key has", "keys have")} a stored response that may not be yours.`,
+      settled && this.#texts.settled(settled),
       refused && `${refused} did not change: see the reasons above.`,
       unsent && `${several(unsent, "was", "were")} not sent.`,
     ];

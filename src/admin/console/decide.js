@@ -1,18 +1,18 @@
 // Helps to decide about a key whose outcome is unknown: where to look, what to choose, and what came of it.
 
 import { mayHaveHappened, post } from "./api.js";
-import { copied, element, fill, table, write } from "./dom.js";
+import { copied, element, fill, table, withCode } from "./dom.js";
 import { warningIfEarly } from "./fields.js";
 import { enter, whileBusy } from "./focus.js";
 import * as forms from "./forms.js";
 import { hasProbe } from "./gateway.js";
 import { referencesToCopy } from "./references.js";
-import { day, moment, now, span } from "./time.js";
-import { STATES, awaitsRetry, capital, found, nameOf, retriesGet } from "./words.js";
+import { moment, now, span } from "./time.js";
+import { STATES, capital, found, nameOf } from "./words.js";
 
 /**
  * What a person needs to find out whether the payment ran, and the two decisions. `action` opens the form
- * of one. `end` has what to call afterwards: `done` with the key as it is then, or `changed`.
+ * of one. `end` is as for a form, and also has `settled`, for a question that has settled the key.
  */
 export function decision(key, action, end) {
   const form = element("div.for-decider");
@@ -25,27 +25,27 @@ export function decision(key, action, end) {
     fill(form, forms[chosen](key, end));
     enter(place);
   };
-  const choice = (value, title, text) => {
+  const choice = (value, title, answer) => {
     const properties = {
       type: "button",
       value,
       "aria-expanded": "false",
       click: () => choose(value),
     };
-    return element("button", properties, element("b", {}, title), element("span", {}, text));
+    return element("button", properties, element("b", {}, title), end.following(({ verdict }) => withCode(verdict[answer].text)));
   };
   const choices = element(
     "div.choices.for-decider",
     {},
-    choice("resolve", "It ran…", "Retries get the response that you store."),
-    choice("release", "It did not run…", "The next retry runs the payment."),
+    choice("resolve", "It ran…", "after_resolve"),
+    choice("release", "It did not run…", "after_release"),
   );
   // The form takes the focus, so it must be on the page first.
   if (action) queueMicrotask(() => choose(action));
   const note = element("p.note.for-viewer", {}, "You are a viewer. Only a decider can decide.");
   const question = element("h3", {}, "Did the payment run?");
   const parts = [question, evidence(key, end), note, choices, place];
-  if (!awaitsRetry(key)) return parts;
+  if (key.verdict.retry.code !== "resent") return parts;
   return element("details.for-decider", {}, element("summary", {}, "Decide anyway"), parts);
 }
 
@@ -74,28 +74,31 @@ function answerOfApi(key, end) {
     problem.textContent = "";
     try {
       const now = await post(`keys/${key.id}/ask`, {});
-      if (now.state !== "unknown") return void end.changed(now);
-      key.probe = now.probe;
-      for (const shown of document.querySelectorAll(".found")) write(shown, found(key));
+      const isSettled = now.state === "completed" && now.fencing_token === key.fencing_token;
+      await (isSettled ? end.settled(now) : end.reread());
     } catch (error) {
       // With `release_after`, the question itself can free the key.
-      if (error.code === "key-absent") return void end.changed();
+      if (error.code === "key-absent") return void end.settled({ id: key.id, state: "absent" });
+      if (["key-completed", "key-in-progress"].includes(error.code)) return void end.changed();
       const doubt = mayHaveHappened(error) ? " It may have asked the API anyway." : "";
       problem.textContent = ` ${capital(error.message)}.${doubt}`;
     }
   };
   const click = () => whileBusy(button, ask);
   const button = element("button.copy.for-decider", { type: "button", click }, "Ask it now");
-  const text = element("span.found", { role: "status" }, found(key));
+  const text = element("span.found", { role: "status" }, end.following(found));
   return [text, hasProbe(key.route) && !key.request.keyless && button, problem];
 }
 
-/** What a decision has changed, and the next key. */
-export function decided(key, { wasCompleted, next, show, close }) {
-  const text =
-    key.state === "completed"
-      ? `Each retry gets ${retriesGet(key.response)} until ${day(key.expires_at)}.`
-      : `The next retry runs ${wasCompleted ? "again" : "the payment"}.`;
+/** What a retry gets. A key that is gone has no verdict, so that of the key `before` says it. */
+const retriesOf = (key, before) => withCode((key.verdict?.retry ?? before.verdict.after_release).text);
+
+/**
+ * What a decision or a question has changed, and the next key. `again` is set once another attempt has begun,
+ * and offers a decision about that.
+ */
+export function decided(key, { title, before, next, show, close, again }) {
+  const since = again && key.verdict && `Another attempt has begun since: ${key.verdict.paid.text}. `;
   const goOn = () => {
     const waited = span((now() - Date.parse(next.since)) / 1000);
     const label = `Next: ${nameOf(next)}, unknown for ${waited}`;
@@ -104,10 +107,11 @@ export function decided(key, { wasCompleted, next, show, close }) {
   return element(
     "div.done",
     { role: "status" },
-    element("p", {}, element("b", {}, "Decided. "), text),
+    element("p", {}, element("b", {}, `${title} `), since, retriesOf(key, before)),
     element(
       "div.actions",
       {},
+      again && isDecidable(key) && element("button", { type: "button", click: again }, "Look again and decide"),
       next && goOn(),
       element("button", { type: "button", click: close }, "Close"),
     ),
@@ -117,25 +121,28 @@ export function decided(key, { wasCompleted, next, show, close }) {
 const NOW = {
   unknown: "Another attempt has begun since. Its outcome is unknown, too.",
   in_progress: "Another attempt is running.",
-  completed: "Its response is stored now, so there is nothing left to decide.",
-  absent: "It is free now: the next retry runs the payment.",
+  completed: "It has a stored response now.",
+  absent: "It is free now.",
 };
 
 /** What differs for a key that was completed when the person looked. */
 const NOW_AFTER_COMPLETED = {
   unknown: "Another attempt has begun since, and its outcome is unknown.",
   completed: "Another attempt has stored its response since.",
-  absent: "It is free now: the next retry runs again.",
 };
 
 /** Whether a person can decide about the key. */
-export const isDecidable = ({ state, response }) =>
-  state === "unknown" || Boolean(response?.releasable || response?.releasable_by_id);
+export const isDecidable = ({ verdict }) => Boolean(verdict?.release);
 
 const UNCONFIRMED = "Your decision may have caused this, but the gateway has not confirmed it.";
 
-/** Says what has changed since the person looked at a key. `isUnconfirmed` is whether they may have decided. */
-export function changes(before, after, goOn, isUnconfirmed) {
+const REFUSED = "The gateway has refused the decision that you sent.";
+
+/**
+ * Says what has changed since the person looked at a key. `isUnconfirmed` is whether they may have decided, and
+ * `decision` says whose decision holds.
+ */
+export function changes(before, after, goOn, { isUnconfirmed, wasRefused, decision }) {
   const rows = [
     ["State", STATES[before.state], STATES[after.state]],
     ["Attempt", before.attempt, after.attempt],
@@ -144,13 +151,14 @@ export function changes(before, after, goOn, isUnconfirmed) {
   ].filter(([, was, is]) => was !== is && (is ?? was) !== undefined);
   const news = before.state === "completed" ? { ...NOW, ...NOW_AFTER_COMPLETED } : NOW;
   const isSettled = after.state === "absent" || (after.state === "completed" && before.state !== "completed");
-  const own = isUnconfirmed ? UNCONFIRMED : !isSettled && "Nothing was decided.";
+  const own = isUnconfirmed ? UNCONFIRMED : isSettled ? wasRefused && REFUSED : "Nothing was decided.";
+  const sentences = [news[after.state], own, decision].filter(Boolean);
   const text = isDecidable(after) ? "Look again and decide" : "Close";
   return element(
     "div.changed",
     { role: "alert" },
     element("h3", {}, "This key has changed while you looked at it"),
-    element("p", {}, news[after.state], own && ` ${own}`),
+    element("p", {}, `${sentences.join(" ")} `, retriesOf(after, before)),
     table(["What", "When you looked", "Now"], rows),
     element("div.actions", {}, element("button.primary", { type: "button", click: goOn }, text)),
   );

@@ -30,12 +30,8 @@ export function start(given) {
   actions = given;
 }
 
-/**
- * Whether a count has found nothing, and no order was blocked since.
- * @param {Report} report
- */
-export const areNone = (report) =>
-  last !== null && isEmpty(last) && last.lastBlock === report.last_blocked_at;
+/** If the last count has found nothing: the report's `last_blocked_at` at its start, or an empty text. */
+export const emptyAfter = () => (last && isEmpty(last) ? (last.lastBlock ?? "") : null);
 
 export const wereFound = () => Boolean(last?.orders);
 
@@ -49,7 +45,7 @@ export const isOpen = () => isCounting || Boolean(trouble) || (last !== null && 
 export function result(report) {
   if (isCounting) return "Counting the stored errors…";
   if (trouble) return `The stored errors can’t be counted${trouble}.`;
-  if (!last || (isEmpty(last) && !areNone(report))) return "";
+  if (!last || (isEmpty(last) && last.lastBlock !== report.last_blocked_at)) return "";
   const at = `At ${minute(last.at)}`;
   if (isEmpty(last)) return `${at}, no order had a stored 4xx or 5xx.`;
   const found = `${several(last.orders, "order")} had a stored 4xx or 5xx`;
@@ -71,7 +67,8 @@ export async function count() {
   } finally {
     isCounting = false;
     store(last);
-    actions.changed();
+    // The gateway takes an empty count into its verdict.
+    await actions.readReport().finally(actions.changed).catch(() => {});
   }
 }
 

@@ -1,7 +1,7 @@
 // The fields that all forms for decisions have.
 
-import { element } from "./dom.js";
-import { clock, now } from "./time.js";
+import { element, withCode } from "./dom.js";
+import { nameOf } from "./words.js";
 
 /** Who decides, for the audit log. Kept until the page is closed. */
 let actor = "";
@@ -11,7 +11,7 @@ export const field = (label, input, hint) =>
 
 /** Fields for the reason and the name, and a function that reads them for the API. */
 export function reasonAndName() {
-  const reason = element("input", { required: true, maxlength: 900, autocomplete: "off" });
+  const reason = element("input", { required: true, pattern: ".*\\S.*", title: "Write a reason.", maxlength: 900, autocomplete: "off" });
   const name = element("input", { value: actor, maxlength: 200, autocomplete: "name" });
   const fields = element(
     "div.pair",
@@ -31,22 +31,28 @@ export const consequence = (text, warning, isRisk = false) =>
   element(
     isRisk ? "p.consequence.risk" : "p.consequence",
     {},
-    text,
+    withCode(text),
     " ",
     element("b", {}, warning),
   );
 
+export const releaseConsequence = ({ verdict }) => consequence(verdict.after_release.text, verdict.release.risk, true);
+
+/** The gateway's further warnings about a release of the `keys`. */
+export const warnings = (keys) =>
+  [...new Set(keys.flatMap(({ verdict }) => verdict.release.warnings))].map((text) => element("p.warning", {}, text));
+
 /** The ways in which the payment of one of the `keys` can run twice, although a search finds nothing. */
-export const beforeRelease = (keys) =>
+export const beforeRelease = (keys) => [
+  ...warnings(keys),
   element(
     "p.note",
     {},
     "A stalled server of the API can still run a payment, so restart it or let it finish. " +
       "Check that your search covers pending payments and all your providers. " +
       "If a provider has a charge, don’t release the key, not even after a refund.",
-    keys.some((key) => key.sent_with_receipt) &&
-      " The API deletes old receipts, so don’t rely on a receipt to stop a second run.",
-  );
+  ),
+];
 
 /** A box that must be ticked. */
 export const confirmation = (text, ...more) =>
@@ -59,11 +65,10 @@ export const confirmation = (text, ...more) =>
 
 /** Warns while the API can still be working on one of the keys. Then it is too early to decide. */
 export function warningIfEarly(keys) {
-  const left = Math.max(...keys.map((key) => key.may_still_run_seconds ?? 0));
-  const thing = keys.length === 1 ? "it" : "some of them";
-  const until = clock(now() + left * 1000);
-  const text = `The API may still be working on ${thing} until ${until}. Wait until then.`;
-  const warning = element("p.warning", { hidden: left === 0 }, text);
+  const latest = keys.reduce((one, other) => (other.may_still_run_seconds > one.may_still_run_seconds ? other : one));
+  const left = latest.may_still_run_seconds;
+  const name = keys.length > 1 && `Key ${nameOf(latest)}: `;
+  const warning = element("p.warning", { hidden: left === 0 }, name, latest.verdict.too_early);
   setTimeout(() => (warning.hidden = true), left * 1000);
   return warning;
 }

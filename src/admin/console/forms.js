@@ -1,7 +1,7 @@
 // The forms for decisions about one key.
 
 import { Refused, mayHaveHappened, post } from "./api.js";
-import { element, write } from "./dom.js";
+import { element, fill, write } from "./dom.js";
 import { keepDraft } from "./drafts.js";
 import {
   beforeRelease,
@@ -12,10 +12,25 @@ import {
   consequence,
   field,
   reasonAndName,
+  releaseConsequence,
   statusField,
 } from "./fields.js";
 import { pointAt, whileBusy } from "./focus.js";
-import { admin, capital, found, hasFound, quoted } from "./words.js";
+import { otherPayer } from "./payers.js";
+import { admin, capital, found, quoted } from "./words.js";
+
+/**
+ * What a form tells its sheet. It calls `done` with the key as it is then, `changed`, or `keepForm` if the form
+ * must stay although the key changes. `sent` and `refused` say whether a change can be this form's.
+ * @typedef {object} End
+ * @property {Function} done
+ * @property {Function} changed
+ * @property {Function} keepForm
+ * @property {Function} sent
+ * @property {Function} refused
+ * @property {Function} reread
+ * @property {(show: (key: any) => unknown) => HTMLElement} following shows a part anew while the attempt stays
+ */
 
 /** Refusals that say that the key is not what the person looked at. */
 const CHANGED = ["key-changed", "key-in-progress", "key-absent"];
@@ -52,10 +67,7 @@ export function resolve(key, end) {
     return `Store ${status.value} ${stored() ? `with the body ${stored()}` : "without a body"}`;
   };
   return form.show(
-    consequence(
-      "Each retry gets the response that you write here. The payment does not run again.",
-      "A stored response is final.",
-    ),
+    end.following(({ verdict }) => consequence(verdict.after_resolve.text, "A stored response is final.")),
     element("div.answer", {}, field("Status", status), field("Headers", headers)),
     field("Body", body, "what the API would have returned"),
   );
@@ -64,13 +76,24 @@ export function resolve(key, end) {
 /** The payment did not run: frees the key. */
 export function release(key, end) {
   const form = new Form(key, "release", end);
+  const override = element("div");
+  /** The reason for which the gateway holds the release back. The box for one reason confirms no other. */
+  let held;
+  const careful = ({ release_held_back: now }) => {
+    if (now?.reason !== held) fill(override, now && confirmation("Release the key despite this warning."));
+    held = now?.reason;
+    return now && element("p.problem", {}, `Careful: ${now.detail}.`);
+  };
+  form.answer = () => (held ? { confirm: held } : {});
   return form.show(
-    consequence("The next retry runs the payment.", "If it ran after all, it runs twice.", true),
-    hasFound(key) && element("p.problem", {}, "Careful: the API knows something with this key."),
-    beforeRelease([key]),
+    end.following(releaseConsequence),
+    otherPayer(key),
+    end.following(careful),
+    override,
+    end.following((now) => beforeRelease([now])),
     confirmation(
       "I have checked at the API that this payment did not run.",
-      element("small", {}, element("span.found", {}, found(key))),
+      end.following((now) => element("small.found", {}, found(now))),
     ),
   );
 }
@@ -86,10 +109,6 @@ export class Form {
   #command = element("code");
   #problem = element("p.problem", { role: "alert" });
 
-  /**
-   * `end` has what to call afterwards: `done` with the key as it is then, `changed`, or `keepForm` if
-   * the form must stay although the key changes. `sent` and `refused` tell it whether a change can be this form's.
-   */
   constructor(key, action, end) {
     this.key = key;
     this.action = action;
@@ -141,6 +160,7 @@ export class Form {
       const isOpen = mayHaveHappened(error);
       if (!isOpen) this.end.refused();
       if ([...CHANGED, LEFT_STATE[state]].includes(error.code)) return void this.end.changed();
+      if (error.code === "release-held-back") await this.end.reread();
       // The key can be free here while other gateways still replay it. Only a repetition ends that.
       if (state === "completed" && isOpen) this.end.keepForm();
       const reason = error instanceof Refused ? `${capital(error.message)}.` : "The gateway does not respond.";

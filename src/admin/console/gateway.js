@@ -24,9 +24,9 @@ export const isLedgerDown = () => Boolean(ledgerTrouble);
 export const reasonOf = (error) =>
   ledgerTrouble && error.status === 503 ? " while the ledger is down" : `: ${error.message}`;
 
-/** The routes that can have keys, including retired and bypassed ones. */
-export const protectedRoutes = () =>
-  [...routes.values()].filter((route) => route.protected || route.mode);
+/** The routes that can have keys, including retired, bypassed and watched ones. */
+export const keyedRoutes = () =>
+  [...routes.values()].filter((route) => route.protected || route.mode || route.watched);
 
 /** Whether the gateway can ask the API about keys of this route. */
 export const hasProbe = (route) => Boolean(routes.get(route)?.probe);

@@ -3,32 +3,24 @@
 import { Refused, get } from "./api.js";
 import { releaseOfCompleted } from "./completed.js";
 import { changes, decided, decision, isDecidable } from "./decide.js";
-import { copied, element, fill, find, update, write } from "./dom.js";
+import { copied, element, fill, find, update, withCode, write } from "./dom.js";
 import { hasDraft } from "./drafts.js";
 import { pointAt } from "./focus.js";
 import { openDialog } from "./history.js";
 import { referencesToCopy } from "./references.js";
-import { story } from "./story.js";
+import { story, whoDecided } from "./story.js";
 import { age, day } from "./time.js";
 import { aboutWatched } from "./watched.js";
-import {
-  awaitsRetry,
-  badgeOf,
-  capital,
-  causeInFull,
-  nameOf,
-  releaseCondition,
-  requestOf,
-  retriesGet,
-  several,
-} from "./words.js";
+import { badgeOf, capital, causeInFull, nameOf, releaseCondition, requestOf, several } from "./words.js";
 
 /** Milliseconds between two looks at the open key. */
 const REFRESH = 3000;
 
 const AWAY = "This page gets no news from the gateway, so the key may have changed.";
 
-const NOT_STORED = "The body was too large to store, or a limit on stored responses was reached.";
+const UNSEEN_DECISION = "This gateway can’t tell who settled it, but that holds.";
+
+const isSameAttempt = (one, other) => one.state === other.state && one.fencing_token === other.fencing_token;
 
 const dialog = find("key");
 let current = null;
@@ -63,6 +55,15 @@ class Sheet {
   #isDeciding = false;
   /** Decisions that were sent from here, and that the gateway has neither confirmed nor refused. */
   #unconfirmed = 0;
+  #wasRefused = false;
+  /** The key as the sheet shows it, and the last version that had a verdict. */
+  #shown = null;
+  #stored = null;
+  /** Shows the key after another change, if a result has taken the place of the form. */
+  #showChange = null;
+  /** The parts of the forms that follow the looked-at attempt. */
+  #parts = [];
+  #body = element("div");
   #badge = element("p");
   #title = element("h2", { id: "key-title" }, "Reading the key…");
   #request = element("p");
@@ -86,69 +87,77 @@ class Sheet {
     const head = element("header", {}, this.#badge, this.#title, about);
     const heading = (text) => element("h3", {}, text);
     const away = element("p.warning.for-away", {}, AWAY);
-    const body = element(
-      "div",
-      {},
-      this.#decide,
-      heading("What happened"),
-      this.#story,
-      heading("Details"),
-      this.#details,
-    );
-    const fail = (reason) => {
-      write(this.#title, "This key can’t be shown");
-      write(this.#request, reason);
-      body.hidden = !this.#looked;
-    };
-    fill(dialog, element("article", {}, close, head, away, body));
+    fill(this.#body, this.#decide, heading("What happened"), this.#story, heading("Details"), this.#details);
+    fill(dialog, element("article", {}, close, head, away, this.#body));
     openDialog(dialog, this.id);
     close.focus();
-    if (!/^[0-9a-f]+$/i.test(this.id)) return fail("The link has no key id. Search for the payment instead.");
-    try {
-      const key = await get(`keys/${this.id}`);
-      this.id = key.id;
-      await this.#look(key, action);
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      fail(`${capital(error.message)}.`);
-    }
-    this.#follow();
-  }
-
-  async #follow() {
-    while (current === this) {
-      await new Promise((resolve) => setTimeout(resolve, REFRESH));
+    if (!/^[0-9a-f]+$/i.test(this.id)) return this.#fail("The link has no key id. Search for the payment instead.");
+    // The ledger can come back, but a key that is absent or ambiguous needs another search.
+    while (current === this && (await this.#load(action))?.status >= 500) await pause();
+    while (current === this && this.#looked) {
+      await pause();
       // The status line says why a gateway refuses to answer.
       await this.#refresh().catch((error) => error instanceof Refused || reportError(error));
     }
   }
 
+  /** Returns the gateway's refusal, if there is one. */
+  async #load(action) {
+    try {
+      const key = await get(`keys/${this.id}`);
+      this.id = key.id;
+      this.#body.hidden = false;
+      await this.#look(key, action);
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+      if (this.#looked) return null;
+      this.#fail(`${capital(error.message)}.`);
+      return error;
+    }
+  }
+
+  #fail(reason) {
+    write(this.#title, "This key can’t be shown");
+    write(this.#request, reason);
+    this.#body.hidden = true;
+  }
+
   /** Takes the key as what the person has seen, and offers a decision about it. */
   async #look(key, action) {
     if (key.fencing_token !== this.#looked?.fencing_token) this.#unconfirmed = 0;
-    this.#looked = key;
+    [this.#looked, this.#stored, this.#parts, this.#wasRefused] = [key, key, [], false];
     this.#isDeciding = isDecidable(key);
+    this.#showChange = (now) => this.#look(now);
     const end = {
-      done: (after) => this.#done(after),
-      changed: (now) => this.#changed(now),
-      keepForm: () => (this.#isDeciding = false),
+      done: (after) => this.#done(after, "Decided."),
+      settled: (after) => this.#done(after, "The key is settled."),
+      changed: () => this.#changed(),
+      keepForm: () => ([this.#isDeciding, this.#showChange] = [false, null]),
       sent: () => (this.#unconfirmed += 1),
-      refused: () => (this.#unconfirmed -= 1),
+      refused: () => ([this.#unconfirmed, this.#wasRefused] = [this.#unconfirmed - 1, true]),
+      reread: () => this.#refresh(),
+      following: (show) => {
+        const part = element("span.following", {}, show(this.#stored));
+        this.#parts.push((now) => update(part, show(now)));
+        return part;
+      },
     };
     const offer = () =>
-      key.state === "unknown" ? decision(key, action, end) : releaseOfCompleted(key, end);
+      key.state === "unknown" ? decision(key, action, end) : releaseOfCompleted(key, key.verdict.release, end);
     fill(this.#decide, this.#isDeciding && offer());
     await this.#show(key);
   }
 
   async #refresh() {
-    const before = this.#looked;
-    if (current !== this || !before) return;
+    const [looked, shown] = [this.#looked, this.#shown];
+    if (current !== this) return;
     const now = await this.#read();
-    if (before !== this.#looked) return;
-    const isSame = now.state === before.state && now.fencing_token === before.fencing_token;
-    if (this.#isDeciding && !isSame) await this.#changed(now);
-    else if (this.#isDeciding && awaitsRetry(before) && !awaitsRetry(now) && !hasDraft(dialog)) await this.#look(now);
+    // A decision has come in between, so this reply can be older.
+    if (looked !== this.#looked || !isSameAttempt(shown, this.#shown)) return;
+    const needsPerson = looked.verdict.retry.code === "resent" && now.verdict?.retry.code !== "resent";
+    if (this.#isDeciding && !isSameAttempt(now, looked)) await this.#changed(now);
+    else if (this.#isDeciding && needsPerson && !hasDraft(dialog)) await this.#look(now);
+    else if (this.#showChange && now.verdict && !isSameAttempt(now, shown)) await this.#showChange(now);
     else await this.#show(now);
   }
 
@@ -162,23 +171,33 @@ class Sheet {
     }
   }
 
-  async #done(after) {
+  async #done(after, title) {
     this.#isDeciding = false;
     handlers.done(after.id, this.#looked);
-    const wasCompleted = this.#looked.state === "completed";
-    const next = handlers.next(after.id);
-    fill(this.#decide, decided(after, { wasCompleted, next, show, close: () => dialog.close() }));
+    const [before, next] = [this.#stored, handlers.next(after.id)];
+    const options = { title, before, next, show, close: () => dialog.close() };
+    fill(this.#decide, decided(after, options));
+    this.#showChange = (now) => {
+      update(this.#decide, decided(now, { ...options, again: () => this.#look(now) }));
+      return this.#show(now);
+    };
     await this.#showResult(after);
   }
 
   /** Shows what has changed since the person looked, instead of the form. */
   async #changed(known) {
     this.#isDeciding = false;
-    const now = known ?? (await this.#read());
-    const isSettled = ["absent", "completed"].includes(now.state);
-    if (this.#looked.state === "unknown" && isSettled) handlers.done(now.id, this.#looked);
+    const [before, now] = [this.#looked, known ?? (await this.#read())];
+    const isSettled = before.state === "unknown" && ["absent", "completed"].includes(now.state);
+    if (isSettled) handlers.done(now.id, before);
+    const { events } = await get(`keys/${this.id}/events`).catch(() => ({ events: [] }));
+    // The reply to this sheet's own decision has come meanwhile, and says more.
+    if (this.#decide.querySelector(".done")) return;
     const again = () => (isDecidable(now) ? this.#look(now) : dialog.close());
-    fill(this.#decide, changes(this.#looked, now, again, this.#unconfirmed > 0));
+    const [isUnconfirmed, wasRefused] = [this.#unconfirmed > 0, this.#wasRefused];
+    const decision = whoDecided(events, before.fencing_token) || (isSettled && wasRefused && UNSEEN_DECISION);
+    fill(this.#decide, changes({ ...before, verdict: this.#stored.verdict }, now, again, { isUnconfirmed, wasRefused, decision }));
+    this.#showChange = (later) => this.#changed(later);
     await this.#showResult(now);
   }
 
@@ -192,6 +211,9 @@ class Sheet {
 
   /** The head comes first, so that it can't push a form or a result off the screen later. */
   async #show(key) {
+    this.#shown = key;
+    if (key.verdict) this.#stored = key;
+    if (isSameAttempt(key, this.#looked) && isDecidable(key)) for (const follow of this.#parts) follow(key);
     this.#showHead(key);
     const past = await get(`keys/${this.id}/events`);
     update(this.#story, story(past, key.response?.replayable === true));
@@ -202,7 +224,7 @@ class Sheet {
   #showHead(key) {
     const { since, state } = key;
     update(this.#badge, element("span.badge", ...badgeOf(key)), since && [" for ", age(since)]);
-    write(this.#cause, state === "unknown" ? `${causeInFull(key.cause)} ${outlook(key)}` : aboutWatched(key));
+    update(this.#cause, withCode(meaning(key)));
     write(this.#condition, releaseCondition(key));
     if (state === "absent") return;
     // With the answer stored, the ledger may forget how the client named the key. The person still needs it.
@@ -214,29 +236,29 @@ class Sheet {
   }
 }
 
-/** What an unknown outcome means for the person. */
-const outlook = (key) =>
-  awaitsRetry(key)
-    ? `You need not decide. Until ${day(key.awaits_retry_until)}, a retry is sent with its ` +
-      "receipt or key, so the payment runs once."
-    : "The payment may have run.";
+const pause = () => new Promise((resolve) => setTimeout(resolve, REFRESH));
+
+/** What has happened, whether it may have paid, and what a retry gets. Empty for a key that is gone. */
+function meaning(key) {
+  const { cause, verdict } = key;
+  if (!verdict) return "";
+  const happened = aboutWatched(key) || `${causeInFull(cause)} ${capital(verdict.paid.text)}.`;
+  return `${happened} ${verdict.retry.text}`.trim();
+}
 
 function details(key, path) {
   const { request, response, expires_at: expires } = key;
   const rows = [
     ["Idempotency key", request.key && copied(request.key)],
-    ["Without a key", request.keyless && "An equal request runs again once this has expired."],
     ["References", referencesToCopy(key)],
     ["Key id", copied(key.id)],
     ["Route", key.route],
     ["Attempt", `${key.attempt}, with fencing token ${key.fencing_token}`],
-    ["", key.earlier_attempt_may_have_run && "An earlier attempt may have run, too."],
     ["Not sent again", key.not_resent?.detail],
     ["Gateway", key.gateway],
     ["Request id", copied(key.request_id)],
     ["Trace id", key.trace_id && copied(key.trace_id)],
     ["Stored response", response && answer(response)],
-    ["Each retry gets", response && !response.replayable && retriesGet(response)],
     ["Its headers", response?.headers.length > 0 && response.headers.join(", ")],
     ["Decided by", key.decided_by],
     ["Erased by", key.erased_by],
@@ -251,6 +273,4 @@ function details(key, path) {
 }
 
 const answer = ({ status, body_bytes: bytes, replayable, erased }) =>
-  replayable
-    ? `${status}, with a body of ${several(bytes, "byte")}`
-    : `${status}. ${erased ? "An operator has erased it." : NOT_STORED}`;
+  `${status}, ${replayable ? `with a body of ${several(bytes, "byte")}` : erased ? "erased" : "without its body"}`;

@@ -2,7 +2,7 @@
 
 import { Refused, get, getKeys } from "./api.js";
 import { element, fill, find, idsInUse, update, write } from "./dom.js";
-import { protectedRoutes, reasonOf } from "./gateway.js";
+import { keyedRoutes, reasonOf } from "./gateway.js";
 import { showRows, tableOf, timeOf } from "./rows.js";
 import { STATES, capital } from "./words.js";
 
@@ -50,7 +50,7 @@ export function start(show) {
 
 /** Offers the gateway's routes, if they have changed. */
 export function showRoutes() {
-  const now = protectedRoutes().map(({ name }) => name);
+  const now = keyedRoutes().map(({ name }) => name);
   if (JSON.stringify(now) === JSON.stringify(routes)) return;
   routes = now;
   showFilters();

@@ -4,7 +4,7 @@
 import { get, post } from "./api.js";
 import { element, list, update, write } from "./dom.js";
 import { field } from "./fields.js";
-import { protectedRoutes } from "./gateway.js";
+import { keyedRoutes } from "./gateway.js";
 import { capital } from "./words.js";
 
 const PLAIN = { autocomplete: "off", autocapitalize: "off", spellcheck: "false", required: true };
@@ -66,7 +66,7 @@ function form(search, open, action, fields) {
 }
 
 export function showRoutes() {
-  const names = protectedRoutes().map(({ name }) => name);
+  const names = keyedRoutes().map(({ name }) => name);
   if (route.dataset.names === names.join()) return;
   route.dataset.names = names.join();
   update(
@@ -78,7 +78,7 @@ export function showRoutes() {
 
 /** The headers that identify a caller are often credentials. */
 function showCaller() {
-  const { scope = [] } = protectedRoutes().find(({ name }) => name === route.value) ?? {};
+  const { scope = [] } = keyedRoutes().find(({ name }) => name === route.value) ?? {};
   const input = (/** @type {string} */ name) =>
     field(name, element("input", { type: "password", name, autocomplete: "off" }));
   list(caller, scope, { id: String, version: () => "", create: input });

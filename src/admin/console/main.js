@@ -24,17 +24,17 @@ import * as verdict from "./verdict.js";
 /** Milliseconds between two refreshes. A slow gateway is asked less often. */
 const PAUSE = 3000;
 const LOAD = 10;
-/** The same for the report. Each look at it makes the gateway store its counts. */
-const REPORT_PAUSE = 30_000;
 
 const line = find("connection");
 let startedAt = null;
+/** The parts of the last status on which the headlines of the report depend. */
+let lastNews = null;
 
 /**
  * Repeats `work` while somebody looks at the page. Between two runs it waits `load` times as long as
- * the faster of the last two took, and at least for `pause`. So one stall doesn't freeze the page.
+ * the faster of the last two took, and at least for `PAUSE`. So one stall doesn't freeze the page.
  */
-async function repeat(work, { pause = PAUSE, load = LOAD } = {}) {
+async function repeat(work, { load = LOAD } = {}) {
   let tookBefore = 0;
   for (;;) {
     if (document.hidden)
@@ -46,7 +46,7 @@ async function repeat(work, { pause = PAUSE, load = LOAD } = {}) {
     try {
       await work();
       const took = performance.now() - started;
-      wait = Math.max(pause, Math.min(took, tookBefore) * load);
+      wait = Math.max(PAUSE, Math.min(took, tookBefore) * load);
       tookBefore = took;
     } catch (error) {
       // The status line says why a gateway refuses to answer.
@@ -106,19 +106,17 @@ async function refreshStatus() {
   keys.showRoutes();
   lookup.showRoutes();
   showStatus(status);
-  banner.setStatus(status);
-}
-
-async function refreshSamples() {
-  const samples = await get("samples");
-  charts.showSamples(samples);
-  banner.setSamples(samples.samples);
+  banner.show(status.notices);
+  const news = JSON.stringify([status.unknown_keys, status.notices.map(({ topic }) => topic)]);
+  if ((lastNews ?? news) !== news) report.refreshSoon();
+  lastNews = news;
 }
 
 function decided(id, seen) {
   unknown.decided(id, seen);
   blocked.decided(id);
   search.reread(id);
+  report.refreshSoon();
 }
 
 onConnection(connection);
@@ -127,7 +125,7 @@ unknown.start({
   open: key.show,
   decideAll: (action, chosen) => bulk.start(action, chosen, decided),
 });
-blocked.start({ open: key.show, changed: verdict.render });
+blocked.start(key.show);
 errors.start({ readReport: report.refresh, changed: verdict.render });
 verdict.render();
 document.addEventListener("visibilitychange", verdict.render);
@@ -142,7 +140,7 @@ repeat(refreshStatus, { load: 0 });
 repeat(unknown.refresh);
 repeat(keys.refresh);
 repeat(search.refresh);
-repeat(report.refresh, { pause: REPORT_PAUSE });
-repeat(refreshSamples);
+repeat(report.refresh);
+repeat(async () => charts.showSamples(await get("samples")));
 repeat(async () => showLedger(await get("ensemble")));
 repeat(async () => showUpstreams(await get("upstreams")));

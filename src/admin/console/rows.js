@@ -1,11 +1,11 @@
 // A table of payments, for the newest ones and for the matches of a search.
 // @ts-check
 
-import { element, list } from "./dom.js";
+import { element, list, withCode } from "./dom.js";
 import { referencesInLine } from "./references.js";
 import { age, moment } from "./time.js";
 import { returned } from "./watched.js";
-import { awaitsRetry, badgeOf, cause, nameOf, requestOf, retriesGet } from "./words.js";
+import { awaitsRetry, badgeOf, cause, nameOf, requestOf } from "./words.js";
 
 /**
  * @typedef {object} Key
@@ -23,13 +23,11 @@ import { awaitsRetry, badgeOf, cause, nameOf, requestOf, retriesGet } from "./wo
  * @property {import("./watched.js").Watched} [watched]
  * @property {{ key: string | null, path: string | null, keyless?: boolean }} request
  * @property {Record<string, string>} references
- * @property {(import("./words.js").Stored & { erased: boolean }) | null} response
+ * @property {{ status: number, replayable: boolean, erased: boolean } | null} response
+ * @property {import("./words.js").Verdict} verdict
  */
 
 const TITLES = ["Time (UTC)", "References", "Key", "Route", "Present state"];
-
-/** By the first digit of a status. Some APIs decline a payment with a 200, so that isn't a success. */
-const CLASSES = ["", "", "no error from the API", "redirect, which can also follow a refusal", "refused by the API", "failure, but it may have run"];
 
 /** The `data-state` of a badge, by the first digit of a status. */
 const LOOKS = ["", "", "succeeded", "completed", "declined", "failed"];
@@ -75,21 +73,23 @@ export function tableOf(body, label) {
  * @param {HTMLElement} body
  * @param {Key[]} keys
  * @param {(id: string) => void} open
+ * @param {boolean} [hasPaths] whether each row shows its request
  */
-export function showRows(body, keys, open) {
+export function showRows(body, keys, open, hasPaths = false) {
   list(body, keys, {
     id: (/** @type {Key} */ key) => key.id,
     version: (/** @type {Key} */ key) =>
-      [key.state, key.since, key.waiters, key.awaits_retry_until, key.response?.erased, JSON.stringify(key.matched)].join(),
-    create: (/** @type {Key} */ key) => row(key, open),
+      [key.state, key.since, key.waiters, key.awaits_retry_until, key.verdict.retry.text, hasPaths, JSON.stringify(key.matched)].join(),
+    create: (/** @type {Key} */ key) => row(key, open, hasPaths),
   });
 }
 
 /**
  * @param {Key} key
  * @param {(id: string) => void} open
+ * @param {boolean} hasPath
  */
-function row(key, open) {
+function row(key, open, hasPath) {
   const time = timeOf(key);
   const when = element("time", { datetime: time }, moment(time).replace(" UTC", ""));
   const name = element(
@@ -103,26 +103,23 @@ function row(key, open) {
     element("td.when", {}, when, " ", element("small", {}, meaningOfTime(key))),
     element("td.about", {}, referencesInLine(key), matchedIn(key)),
     element("td.name", {}, name, key.request.keyless && element("small", {}, "without a key")),
-    element("td.route", { title: requestOf(key) }, key.route),
+    element("td.route", { title: requestOf(key) }, key.route, hasPath && key.request.path && element("small.path", {}, requestOf(key))),
     element("td.result", {}, result(key)),
   );
 }
 
 /** @param {Key} key */
 function result(key) {
-  const { state, since, waiters, response } = key;
+  const { state, since, waiters, response, verdict } = key;
   const [ownLook, name] = badgeOf(key);
   const look = response && !key.watched ? { "data-state": LOOKS[Math.floor(response.status / 100)] } : ownLook;
   const cell = (/** @type {unknown} */ badge, /** @type {unknown[]} */ ...note) => [
     element("span.badge", look, badge),
     element("span.note", {}, " ", note),
   ];
-  if (state === "unknown") return cell(awaitsRetry(key) ? name : "may have run", cause(key.cause));
-  if (key.gone_at) return cell("not stored", `since ${moment(key.gone_at)} at the latest. It was released or has expired, so a retry runs again.`);
+  if (state === "unknown") return cell(awaitsRetry(key) || verdict.paid.code === "no" ? name : "may have run", cause(key.cause));
+  if (key.gone_at) return cell("not stored", `since ${moment(key.gone_at)} at the latest. It was released or has expired. `, withCode(verdict.after_release.text));
   if (key.watched) return cell("a new run", `in shadow mode, ${returned(key.watched)}`);
   if (!response) return cell(name, "for ", age(since), waiters > 0 && `, ${waiters} waiting`);
-  const { status, erased, replayable } = response;
-  const meaning = status === 201 ? "success" : CLASSES[Math.floor(status / 100)];
-  if (replayable && !erased) return cell(status, meaning);
-  return cell(status, `${meaning}. The response was ${erased ? "erased" : "not kept"}, so retries get ${retriesGet(response)}.`);
+  return cell(response.status, verdict.paid.text, verdict.retry.code !== "replayed" && [". ", ...withCode(verdict.retry.text)]);
 }

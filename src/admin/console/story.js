@@ -11,8 +11,10 @@ const EVENTS = {
   sent: () => ["It was sent to the API"],
   waited: ({ times }) => [`${several(times, "retry", "retries")} waited for the response`],
   session_lost: () => ["The gateway lost its session, and with it the lock", "bad"],
-  answered: ({ detail }) => [
-    `The API returned: ${detail}`,
+  answered: ({ detail, only_stored: isOnlyStored }) => [
+    isOnlyStored
+      ? `A response was stored: ${detail}. This gateway can’t tell whether the API, the probe or a person gave it`
+      : `The API returned: ${detail}`,
     { "status 2": "good", "status 5": "bad" }[detail.slice(0, "status 2".length)],
   ],
   unknown: ({ detail, operator }) => [
@@ -47,7 +49,7 @@ const isByProbe = ({ actor, operator }) => actor === "probe" && !operator;
 
 /** Who freed a key, and which stored answer went with it. */
 function release(event, events) {
-  if (!event.reason) return "The gateway freed the key, so a retry runs";
+  if (!event.reason) return "The gateway freed the key";
   const stored = events.find(
     (other) =>
       ["answered", "resolved"].includes(other.event) && other.fencing_token === event.fencing_token,
@@ -63,6 +65,20 @@ function release(event, events) {
 function who({ operator, actor }) {
   if (operator && actor && actor !== operator) return `${operator} (as “${actor}”)`;
   return operator ?? actor ?? "Somebody";
+}
+
+/**
+ * Says whose decision has ended an attempt. Empty if the gateway doesn't know.
+ * @param {any[]} events
+ * @param {number} token
+ */
+export function whoDecided(events, token) {
+  const isDecision = (it) => it.event === "resolved" || (it.event === "released" && it.reason);
+  const event = events.findLast((it) => it.fencing_token === token && isDecision(it));
+  if (!event) return "";
+  const what = event.event === "resolved" ? `stored ${event.detail}` : "released the key";
+  const reason = event.reason && !isByProbe(event) ? ` (“${event.reason}”)` : "";
+  return `${isByProbe(event) ? "The probe" : who(event)} ${what}${reason}, and that decision holds.`;
 }
 
 /**

@@ -2,10 +2,10 @@
 
 import { Refused, getKeys } from "./api.js";
 import { showAwaiting } from "./awaiting.js";
-import { copied, element, fill, find, firstAndInUse, list, update, write } from "./dom.js";
+import { copied, element, fill, find, firstAndInUse, list, update, withCode, write } from "./dom.js";
 import { countsOfUnknown, hasProbe, reasonOf } from "./gateway.js";
 import { referencesInLine } from "./references.js";
-import { age, clock, day } from "./time.js";
+import { age, clock } from "./time.js";
 import { setUnknown } from "./verdict.js";
 import {
   awaitsRetry,
@@ -36,8 +36,6 @@ let oldest = [];
 let awaiting = [];
 let isAll = true;
 let unreadable = 0;
-/** What to do about the keys. It stays while a cause is chosen, because it is about all keys. */
-let advice = [];
 /** The causes of the keys, and how many have each, while no cause is chosen. */
 let causes = [];
 let only = null;
@@ -118,17 +116,16 @@ function render() {
       ? { undecided: keys.length, awaiting: awaiting.length }
       : countsOfUnknown(awaiting.length);
   const count = Math.max(keys.length, counts.undecided);
-  if (!only) advice = adviceFor(count);
   find("decisions").toggleAttribute("data-blind", false);
   const trouble = unreadable ? `${several(unreadable, "key")} can’t be read, and may be unknown.` : "";
-  setUnknown({ count, advice, awaiting: counts.awaiting, trouble });
+  setUnknown({ count, trouble });
   showAwaiting(awaiting, counts.awaiting, open);
   showCauses();
   showSelection();
   list(find("unknown"), firstAndInUse(find("unknown"), keys, shown), {
     id: (key) => key.id,
-    version: ({ fencing_token: token, since, probe, release_after: condition }) =>
-      `${token} ${since} ${probe?.last} ${probe?.result} ${condition?.missing}`,
+    version: ({ fencing_token: token, since, probe, release_after: condition, verdict }) =>
+      `${token} ${since} ${probe?.last} ${probe?.result} ${condition?.missing} ${verdict.retry.text}`,
     create: row,
   });
   for (const box of find("unknown").querySelectorAll("input")) box.checked = chosen.has(box.value);
@@ -136,22 +133,6 @@ function render() {
   find("unknown-rest").hidden = count <= SHOWN;
   const rows = Math.min(shown, keys.length);
   write(find("unknown-shown"), only || rows === count ? "" : `The newest ${rows} of ${several(count, "key")}.`);
-}
-
-function adviceFor(count) {
-  const [their, them] =
-    count === 1 ? ["Its caller doesn’t", "it"] : ["Their callers don’t", "them"];
-  const end = [...keys, ...oldest]
-    .map((key) => key.expires_at)
-    .filter(Boolean)
-    .sort()[0];
-  const asked = keys.filter((key) => hasProbe(key.route)).length;
-  const which = asked === count ? them : isAll ? `${asked} of them` : "some of them";
-  return [
-    `${their} know the result, and retries are refused. Look ${them} up at the API, and decide`,
-    end ? [" before ", element("b", {}, day(end)), ". After that, a retry runs the payment."] : ".",
-    asked > 0 && ` The gateway keeps asking the API about ${which}.`,
-  ];
 }
 
 function showCauses() {
@@ -223,7 +204,7 @@ function chooseNone() {
 }
 
 function row(key) {
-  const { id, since, attempt, probe } = key;
+  const { id, since, attempt, probe, release_held_back: held, verdict } = key;
   const name = nameOf(key);
   const toggle = (event) => {
     if (event.target.checked) chosen.add(id);
@@ -265,12 +246,15 @@ function row(key) {
       {},
       cause(key.cause),
       element("small", {}, key.cause, attempt > 1 && `, attempt ${attempt}`),
+      // The headline says that retries are refused.
+      !["refused", "probed"].includes(verdict.retry.code) && element("small", {}, withCode(verdict.retry.text)),
     ),
     element(
       "div.finding",
       {},
       finding(key),
       probe && element("small", {}, `asked ${several(probe.times, "time")}`),
+      held?.reason === "found" && element("small.problem", {}, `Careful: ${held.detail}.`),
       key.release_after && element("small", {}, releaseCondition(key)),
     ),
     element(

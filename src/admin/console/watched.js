@@ -11,11 +11,7 @@ export const returned = ({ returned: status }) =>
   status ? `the API returned ${status}` : "no whole response came in time";
 
 /**
- * What happened, and what follows from it. Empty for a protected key.
+ * The same as a sentence. Empty for a protected key.
  * @param {{ watched?: Watched }} key
  */
-export const aboutWatched = ({ watched }) =>
-  watched
-    ? `This request ran in shadow mode, and ${returned(watched)}. ` +
-      "No response is stored, so a retry runs again, also after the switch to protection."
-    : "";
+export const aboutWatched = ({ watched }) => (watched ? `This request ran in shadow mode, and ${returned(watched)}.` : "");

@@ -10,7 +10,7 @@ export const STATES = {
   absent: "absent",
 };
 
-/** Whether the key is unknown, but needs no person: its next retry is safe to send. */
+/** Whether the key is unknown, and its route resends it. */
 export const awaitsRetry = (key) => Boolean(key.awaits_retry_until);
 
 /** The attributes and the text of a key's badge. */
@@ -23,24 +23,12 @@ export function badgeOf(key) {
 }
 
 /**
- * @typedef {object} Stored
- * @property {number} status
- * @property {boolean} [replayable]
- * @property {boolean} [releasable]
- * @property {boolean} [order]
+ * The gateway says what keys, searches and reports mean. This page only shows that.
+ * @typedef {{ code: string, text: string }} Answer
+ * @typedef {{ of: string, risk: string, check?: string, warnings: string[] }} ReleaseAdvice
+ * @typedef {{ paid: Answer, retry: Answer, after_resolve?: Answer, after_release: Answer, release?: ReleaseAdvice }} Verdict
+ * @typedef {{ topic: string, route?: string, mood: string, count?: number, title: string, text: string }} Notice
  */
-
-/**
- * What each retry gets. The sender of a webhook gets its success, also if the body is not stored.
- * @param {Stored} response
- * @returns {string}
- */
-export function retriesGet({ status, replayable, releasable, order }) {
-  if (replayable) return String(status);
-  // Only an order and the event of a webhook can be released after a success.
-  const isHandledEvent = status < 300 && releasable && !order;
-  return isHandledEvent ? `${status} without a body` : "409 not-replayable";
-}
 
 const CAUSES = {
   interrupted: [
@@ -74,10 +62,6 @@ function textsOf(code) {
 export const cause = (code) => textsOf(code)?.[0] ?? code ?? "";
 
 export const causeInFull = (code) => textsOf(code)?.[1] ?? "";
-
-/** Whether the API has something with this key. Then freeing the key is probably wrong. */
-export const hasFound = ({ probe }) =>
-  ["several", "other-caller", "too-old", "no-answer-fits"].includes(probe?.result);
 
 /** The key as its client wrote it. If the gateway doesn't store that, the beginning of the key id. */
 export const nameOf = ({ id, request }) => request.key ?? id.slice(0, 12);

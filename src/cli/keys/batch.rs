@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use oncegate_core::{domain::FencingToken, telemetry::Chain};
-use serde_json::{Value, json};
+use oncegate_core::{
+    domain::{FencingToken, ProbeResult},
+    telemetry::Chain,
+};
+use serde::Serialize;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use super::{
@@ -12,17 +15,22 @@ use super::{
     decide::{ask, is_absent},
     table::SHOWN,
 };
-use crate::admin::{ApiClient, ApiError};
+use crate::admin::{
+    ApiClient, ApiError,
+    types::{Ask, Key, Refusal},
+    verdict::words::printable,
+};
 
 /// A decision that is ready to be sent.
-pub(super) struct Prepared {
+pub(super) struct Prepared<Wanted> {
     /// The full id.
     pub(super) id: String,
-    pub(super) wanted: Value,
+    pub(super) token: FencingToken,
+    pub(super) wanted: Wanted,
 }
 
 /// Decisions about a fixed set of keys.
-pub(super) struct Batch {
+pub(super) struct Batch<Wanted> {
     pub(super) action: Action,
     /// The first keys, for people.
     pub(super) rows: String,
@@ -32,7 +40,7 @@ pub(super) struct Batch {
     pub(super) is_by_probe: bool,
     /// Whether the command fails if it changes no key.
     pub(super) must_change: bool,
-    pub(super) prepared: Vec<Prepared>,
+    pub(super) prepared: Vec<Prepared<Wanted>>,
     /// Keys that allow no decision, or need none.
     pub(super) left_out: Vec<LeftOut>,
 }
@@ -63,7 +71,7 @@ const MAX_AT_ONCE: usize = 32;
 /// Asks once, and then makes all decisions. A key that has changed since the preview stays as it is.
 pub(super) async fn decide_all(
     client: &ApiClient,
-    batch: Batch,
+    batch: Batch<impl Serialize + Send + Sync + 'static>,
     decision: &Decision,
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
@@ -85,13 +93,13 @@ pub(super) async fn decide_all(
         ask(confirm, &text)?;
     }
     // The last answer can be from a time when the API was still working on the operation.
-    let probe = is_by_probe.then(|| json!({ "reason": decision.reason, "actor": actor(decision) }));
-    let decided = at_once(prepared, |Prepared { id, wanted }| {
+    let probe = is_by_probe
+        .then(|| Ask { reason: Some(decision.reason.clone()), actor: Some(actor(decision)) });
+    let decided = at_once(prepared, |Prepared { id, token, wanted }| {
         let (client, probe) = (client.clone(), probe.clone());
         async move {
             let decided = decide(&client, action, &id, probe.as_ref(), &wanted).await;
-            let token = wanted["fencing_token"].as_u64().map(FencingToken::new);
-            decided.err().map(|why| LeftOut { id, token, why })
+            decided.err().map(|why| LeftOut { id, token: Some(token), why })
         }
     });
     left_out.extend(decided.await.into_iter().flatten());
@@ -113,12 +121,16 @@ async fn decide(
     client: &ApiClient,
     action: Action,
     id: &str,
-    probe: Option<&Value>,
-    wanted: &Value,
+    probe: Option<&Ask>,
+    wanted: &impl Serialize,
 ) -> Result<(), Why> {
     let failed = |error| Why::of(action, &error);
     if let Some(probe) = probe {
-        let key = client.post(&format!("/keys/{id}/ask"), probe).await.map_err(failed)?;
+        let key = client.post(&format!("/keys/{id}/ask"), probe).await;
+        let key: Key = key.and_then(|reply| reply.read()).map_err(failed)?;
+        if let Some(why) = Why::held_back(&key) {
+            return Err(why);
+        }
         if !is_not_found(&key) {
             let text = "the API knows more by now; look at the key again";
             return Err(Why::Refused(text.to_owned()));
@@ -160,8 +172,8 @@ fn these(count: usize) -> String {
 }
 
 /// Whether the API did not know the key when it was asked last.
-pub(super) fn is_not_found(key: &Value) -> bool {
-    key["probe"]["result"] == "not-found"
+pub(super) fn is_not_found(key: &Key) -> bool {
+    key.probe.as_ref().is_some_and(|probe| probe.result == ProbeResult::NotFound)
 }
 
 // === impl Action ===
@@ -196,6 +208,13 @@ impl LeftOut {
 // === impl Why ===
 
 impl Why {
+    /// `None` unless the gateway would hold the release of this key back. Nothing confirms a key of a list.
+    pub(super) fn held_back(key: &Key) -> Option<Self> {
+        let detail = printable(&key.release_held_back.as_ref()?.detail);
+        let code = Refusal::RELEASE_HELD_BACK;
+        Some(Self::Refused(format!("{detail}; look it up, and release it only by its id ({code})")))
+    }
+
     pub(super) fn of(action: Action, error: &ApiError) -> Self {
         if action == Action::Release && is_absent(error) {
             Self::Free

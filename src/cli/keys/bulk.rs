@@ -4,22 +4,24 @@ use std::{collections::HashSet, path::Path};
 
 use oncegate_core::domain::{FencingToken, Timestamp};
 use oncegate_ledger::DecideError;
-use serde_json::{Value, json};
 
 use super::{
     Confirm, Failed, Output,
+    advice::Routes,
     arguments::{Answer, ApiArguments, Decision, Released},
     batch::{Action, Batch, LeftOut, Prepared, Why, decide_all, is_not_found},
     client,
-    decide::{about_receipts, completed_of, headers, is_absent, release_of, resolve_of, risk},
+    decide::{headers, is_absent, resolve_of},
     file::{self, Expected, Row},
     filter::Filter,
-    input, list,
-    table::{self, SHOWN, is_releasable},
+    input, list, release,
+    table::{self, SHOWN},
 };
-use crate::admin::{ApiClient, ApiError};
-
-const MAY_STILL_RUN: &str = "may_still_run_seconds";
+use crate::admin::{
+    ApiClient, ApiError,
+    types::{Key, Releasable, Release, State},
+    verdict::{Moment, releasable, words::printable},
+};
 
 const NEEDS_ANY_4XX: &str = "the key has a stored 4xx, which needs --any-4xx (key-completed)";
 
@@ -45,34 +47,34 @@ pub(super) async fn release(
             match listed_key(&client, (Action::Release, released.completed), &id, token, written_at)
                 .await?
             {
-                Ok(key) if table::needs_any_4xx(&key) && !released.any_4xx => {
+                Ok(key) if needs_any_4xx(&key) && !released.any_4xx => {
                     let why = Why::Refused(NEEDS_ANY_4XX.to_owned());
-                    left_out.push(LeftOut { id: table::word(&key["id"]), token, why });
+                    left_out.push(LeftOut { id: printable(&key.id), token, why });
                 }
                 Ok(key) => keys.push(key),
                 Err(key) => left_out.push(key),
             }
         }
     } else if released.completed {
-        let all = list(&client, &filter.query(None), u64::MAX, None).await?;
-        let all = all["keys"].as_array().cloned().unwrap_or_default();
         let others: Vec<_>;
-        (keys, others) = all.into_iter().partition(is_releasable);
+        (keys, others) =
+            list(&client, &filter.query(None)).await?.into_iter().partition(Key::is_releasable);
         if !others.is_empty() {
             note = format!("left out {}, because their responses are final\n", others.len());
         }
         // The status alone doesn't show whether an order was paid. Their ids stay out of the output, which
         // `--ids` would accept.
-        let orders = keys.extract_if(.., |key| table::may_be_paid(key)).count();
+        let orders = keys
+            .extract_if(.., |key| releasable(key).is_some_and(Releasable::is_order_without_error))
+            .count();
         must_change = orders > 0;
         if orders > 0 {
             note = format!("{note}left out {orders}, {MAY_BE_PAID}\n");
         }
         // They are often the API's real answer, so a class of statuses doesn't select them.
         let is_class = filter.status.as_deref() == Some("4xx");
-        let is_unnamed = |key: &mut Value| {
-            is_class && table::is_refusal(key) || table::needs_any_4xx(key) && !released.any_4xx
-        };
+        let is_unnamed =
+            |key: &mut Key| is_class && is_refusal(key) || needs_any_4xx(key) && !released.any_4xx;
         let unnamed = keys.extract_if(.., is_unnamed).count();
         if unnamed > 0 {
             let needed =
@@ -80,11 +82,12 @@ pub(super) async fn release(
             note = format!("{note}left out {unnamed}, which need {needed}\n");
         }
     } else {
-        let unknown = list(&client, &filter.query(Some("unknown")), u64::MAX, None).await?;
-        let unknown = unknown["keys"].as_array().cloned().unwrap_or_default();
+        let unknown = list(&client, &filter.query(Some("unknown"))).await?;
         let not_found = unknown.into_iter().filter(is_not_found);
-        let (ended, running): (Vec<_>, Vec<_>) = not_found.partition(has_ended);
-        let (waiting, seconds) = (running.len(), seconds_left(&running));
+        let (ended, running): (Vec<_>, Vec<_>) =
+            not_found.partition(|key| key.may_still_run_seconds == 0);
+        let waiting = running.len();
+        let seconds = running.iter().map(|key| key.may_still_run_seconds).max().unwrap_or_default();
         if waiting > 0 {
             note = format!(
                 "left out {waiting}, because the API may still be working on them for {seconds} seconds\n"
@@ -92,29 +95,20 @@ pub(super) async fn release(
         }
         keys = ended;
     }
-    let rows = table::keys(&json!({ "keys": keys.iter().take(SHOWN).collect::<Vec<_>>() }));
-    let prepared = keys.iter().map(|key| Prepared {
-        id: table::word(&key["id"]),
-        wanted: if released.completed {
-            completed_of(decision, &key["fencing_token"])
-        } else {
-            release_of(decision, &key["fencing_token"], false)
-        },
+    keys.retain(|key| {
+        let (id, token) = (printable(&key.id), Some(FencingToken::new(key.fencing_token)));
+        Why::held_back(key).map(|why| left_out.push(LeftOut { id, token, why })).is_none()
     });
-    let wait = match seconds_left(&keys) {
-        0 => String::new(),
-        seconds => format!(
-            "The API may still be working on some of them for {seconds} seconds. Wait before you decide.\n"
-        ),
-    };
-    let receipt = about_receipts(&keys);
-    let question = format!(
-        "{wait}{}The next retry of each runs. If an operation ran after all, it runs twice. Release",
-        receipt.unwrap_or_default()
-    );
-    note.extend(receipt.map(|text| format!("warning: {text}")));
-    if released.completed && !keys.is_empty() {
-        note.extend(["warning: for each key, ", risk(&keys), "\n"]);
+    let routes = Routes::read(&client).await?;
+    let rows = table::preview(&keys);
+    let prepared = keys.iter().map(|key| {
+        let wanted = release::request(decision, Some(key.fencing_token));
+        prepared(key, Release { completed: released.completed, ..wanted })
+    });
+    let question = release::consequence(&keys, &routes) + "Release";
+    note += &release::warnings(&keys, &routes, "warning: ");
+    if let Some(worst) = release::worst(&keys).filter(|_| released.completed) {
+        note.extend(["warning: ", worst.risk(), "\n"]);
     }
     let is_by_probe = released.not_found;
     let prepared = prepared.collect();
@@ -133,7 +127,7 @@ pub(super) async fn resolve(
 ) -> Result<Output, Failed> {
     let headers = headers(answer)?;
     let client = client(api)?;
-    let (mut prepared, mut left_out, mut rows) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut all, mut left_out, mut rows, mut keys) = (vec![], vec![], vec![], vec![]);
     let (written_at, mut answered) = (input::written_at(file), HashSet::new());
     let listed = file::read(file, if answer.is_json() { Expected::Json } else { Expected::Text })?;
     for Row { id, token, status, body } in listed.rows {
@@ -145,23 +139,24 @@ pub(super) async fn resolve(
                     continue;
                 }
             };
-        let id = table::word(&key["id"]);
+        let id = printable(&key.id);
         // The answers are stored in any order, and each is final.
         if !answered.insert(id.clone()) {
             let why = Why::Refused("the file has an earlier response for this key".to_owned());
             left_out.push(LeftOut { id, token, why });
             continue;
         }
-        if prepared.len() < SHOWN {
+        if all.len() < SHOWN {
             let status = status.unwrap_or_default();
-            rows.push(format!("{id}  {status}  {}\n", table::word(&body.as_str().into())));
+            rows.push(format!("{id}  {status}  {}\n", printable(&body)));
         }
-        let token = &key["fencing_token"];
-        let wanted = resolve_of(decision, token, status, &headers, body.into());
-        prepared.push(Prepared { id, wanted });
+        let wanted = resolve_of(decision, key.fencing_token, status, headers.clone(), body.into());
+        all.push(prepared(&key, wanted));
+        keys.push(key);
     }
-    let question = "Retries will get these responses. They are final. Resolve".to_owned();
-    let (action, rows) = (Action::Resolve, rows.concat());
+    let retries = Routes::read(&client).await?.retries(&keys, Moment::Resolved);
+    let question = retries + "These responses are final. Resolve";
+    let (action, rows, prepared) = (Action::Resolve, rows.concat(), all);
     let (is_by_probe, must_change) = (false, false);
     let batch = Batch { action, rows, question, is_by_probe, must_change, prepared, left_out };
     with_note(listed.note, decide_all(&client, batch, decision, confirm).await)
@@ -178,9 +173,9 @@ async fn listed_key(
     id: &str,
     token: Option<FencingToken>,
     written_at: Option<Timestamp>,
-) -> Result<Result<Value, LeftOut>, ApiError> {
-    let key = match client.get(&format!("/keys/{id}")).await {
-        Ok(key) => key,
+) -> Result<Result<Key, LeftOut>, ApiError> {
+    let key: Key = match client.get(&format!("/keys/{id}")).await {
+        Ok(key) => key.read()?,
         Err(error) if is_absent(&error) => {
             return Ok(Err(LeftOut { id: id.to_owned(), token, why: Why::of(action, &error) }));
         }
@@ -188,36 +183,38 @@ async fn listed_key(
     };
     let refused = |error: &DecideError| format!("{error} ({})", error.code());
     // Times have the same length, so they sort as text.
-    let is_newer = |written: Timestamp| {
-        key[if completed { "since" } else { "begun_at" }].as_str()
-            > Some(written.to_rfc3339().as_str())
-    };
-    let now = FencingToken::new(key["fencing_token"].as_u64().unwrap_or_default());
-    let reason = match (key["state"].as_str(), token) {
-        (Some("completed"), _) if !(completed && is_releasable(&key)) => {
+    let began = if completed { Some(&key.since) } else { key.begun_at.as_ref() };
+    let is_newer = |written: Timestamp| began > Some(&written.to_rfc3339());
+    let now = FencingToken::new(key.fencing_token);
+    let reason = match (key.state, token) {
+        (State::Completed, _) if !(completed && key.is_releasable()) => {
             refused(&DecideError::Completed)
         }
-        (Some("unknown"), _) if completed => {
+        (State::Unknown, _) if completed => {
             "the key is not completed: its outcome is unknown".to_owned()
         }
-        (Some("in_progress"), _) => refused(&DecideError::InProgress),
+        (State::InProgress, _) => refused(&DecideError::InProgress),
         (_, Some(token)) if token != now => refused(&DecideError::KeyChanged { now }),
         (_, None) if written_at.is_some_and(is_newer) => {
             "another attempt began after the file was written; look at the key again".to_owned()
         }
         _ => return Ok(Ok(key)),
     };
-    Ok(Err(LeftOut { id: table::word(&key["id"]), token, why: Why::Refused(reason) }))
+    Ok(Err(LeftOut { id: printable(&key.id), token, why: Why::Refused(reason) }))
 }
 
-/// Whether the API can't be working on the key anymore.
-fn has_ended(key: &Value) -> bool {
-    key[MAY_STILL_RUN] == 0
+fn prepared<Wanted>(key: &Key, wanted: Wanted) -> Prepared<Wanted> {
+    Prepared { id: printable(&key.id), token: FencingToken::new(key.fencing_token), wanted }
 }
 
-/// For how long the API may still be working on one of the keys.
-fn seconds_left(keys: &[Value]) -> u64 {
-    keys.iter().filter_map(|key| key[MAY_STILL_RUN].as_u64()).max().unwrap_or_default()
+/// Whether a release of many keys takes this one only with `--any-4xx`.
+fn needs_any_4xx(key: &Key) -> bool {
+    key.response.as_ref().is_some_and(|response| response.releasable_by_id)
+}
+
+/// Whether the key has a 4xx, and is no order.
+fn is_refusal(key: &Key) -> bool {
+    releasable(key) == Some(Releasable::Refusal)
 }
 
 /// Adds a note to the result of a command, also if it failed for some keys.

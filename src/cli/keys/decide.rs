@@ -1,30 +1,20 @@
-//! Resolves or releases one key.
+//! Resolves one key, and asks before a decision.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::StatusCode;
 use oncegate_ledger::DecideError;
-use serde_json::{Value, json};
 
 use super::{
     Confirm, Failed, Output, actor,
+    advice::Routes,
     arguments::{Answer, ApiArguments, Decision},
     client, file, input, table, usage,
 };
-use crate::admin::ApiError;
-
-const RUNS_AGAIN: &str =
-    "the API has handled this request, and a 500 can follow a commit; the next retry runs it again";
-
-const MAY_HAVE_WORKED: &str = "an API can send a 4xx after a part of its work, even after a charge; the next retry runs that part again";
-
-const MAY_BE_PAID: &str =
-    "an order with a stored 2xx or 3xx may be paid; if it is, the next request pays it twice";
-
-const MAY_BE_CHARGED: &str =
-    "an order's 4xx can follow a charge; if it did, the next request pays the order twice";
-
-const OLD_RECEIPT: &str =
-    "The API deletes old receipts, so don't rely on a receipt to stop a second run.\n";
+use crate::admin::{
+    ApiError,
+    types::{Key, LookedAt, Resolve},
+    verdict::{Moment, words::printable},
+};
 
 const NO_BODY: &str = "warning: the response has no body; add --body or --no-body\n";
 
@@ -42,27 +32,25 @@ pub(super) async fn resolve(
     }
     let headers = headers(answer)?;
     let client = client(api)?;
-    let key = client.get(&format!("/keys/{id}")).await?;
-    let (id, token) = looked_at(&key, decision);
+    let key: Key = client.get(&format!("/keys/{id}")).await?.read()?;
+    let routes = Routes::read(&client).await?;
     if !decision.yes {
-        let lines = answer.headers.iter().map(|(name, value)| {
-            format!(
-                "  {name}: {}\n",
-                table::word(&String::from_utf8_lossy(value.as_bytes()).into())
-            )
-        });
+        let lines = headers.iter().map(|(name, value)| format!("  {name}: {}\n", printable(value)));
         let text = format!(
-            "{}\nRetries of {id} will get this response:\n\n  {}\n{}\n{}\nIt is final. Store it?",
+            "{}\nThis response will be stored for {}:\n\n  {}\n{}\n{}\n{}\nIt is final. Store it?",
             table::key(&key),
+            printable(&key.id),
             answer.status.and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or_default(),
             lines.collect::<String>(),
             shown(&body),
+            routes.retry(&key, Moment::Resolved),
         );
         note += &ask_or_note(confirm, &text, "resolved")?;
     }
-    let wanted = resolve_of(decision, &token, answer.status, &headers, body);
-    let key = client.post(&format!("/keys/{id}/resolve"), &wanted).await?;
-    Ok(Output { note, ..Output::decided(api, &key) })
+    let token = decision.fencing_token.unwrap_or(key.fencing_token);
+    let wanted = resolve_of(decision, token, answer.status, headers, body);
+    let reply = client.post(&format!("/keys/{}/resolve", key.id), &wanted).await?;
+    Ok(Output { note, ..Output::decided(api, &reply, &routes)? })
 }
 
 /// Reads the body. A stored answer is final, so JSON must be valid.
@@ -82,113 +70,6 @@ fn body(answer: &Answer) -> Result<Vec<u8>, Failed> {
     Ok(body)
 }
 
-/// Frees a key, after a person has looked at it.
-pub(super) async fn release(
-    api: &ApiArguments,
-    id: &str,
-    decision: &Decision,
-    confirm: Confirm<'_>,
-) -> Result<Output, Failed> {
-    let client = client(api)?;
-    let key = client.get(&format!("/keys/{id}")).await?;
-    if table::is_releasable(&key) {
-        let hint =
-            "the key is completed; to let its request run again, add --completed (key-completed)";
-        return Err(Failed::Refused(hint.to_owned()));
-    }
-    let receipt = about_receipts(std::slice::from_ref(&key));
-    let mut note = receipt.map_or_default(|text| format!("warning: {text}"));
-    // The gateway refuses all other keys, and says why.
-    if !decision.yes && key["state"] == "unknown" {
-        let receipt = receipt.unwrap_or_default();
-        let text = format!("{}\n{receipt}{}", table::key(&key), consequence(&key));
-        note += &ask_or_note(confirm, &text, "released")?;
-    }
-    let (id, token) = looked_at(&key, decision);
-    let wanted = release_of(decision, &token, false);
-    let key = client.post(&format!("/keys/{id}/release"), &wanted).await?;
-    Ok(Output { note, ..Output::decided(api, &key) })
-}
-
-/// Frees a stored failure, an order or an event of a webhook. Always warns, also in a script.
-pub(super) async fn release_completed(
-    api: &ApiArguments,
-    id: &str,
-    decision: &Decision,
-    confirm: Confirm<'_>,
-) -> Result<Output, Failed> {
-    let client = client(api)?;
-    let key = match client.get(&format!("/keys/{id}")).await {
-        // Repeating a release makes all gateways drop their copies.
-        Err(error) if is_absent(&error) && decision.fencing_token.is_some() => json!({ "id": id }),
-        key => key?,
-    };
-    let risk = risk(std::slice::from_ref(&key));
-    let note = format!("warning: {risk}\n");
-    // The gateway refuses all other keys, and says why.
-    if !decision.yes && table::is_releasable(&key) {
-        ask(confirm, &format!("{}\nNote that {risk}. Release it?", table::key(&key)))?;
-    }
-    let (id, token) = looked_at(&key, decision);
-    let key = client.post(&format!("/keys/{id}/release"), &completed_of(decision, &token)).await?;
-    Ok(Output { note, ..Output::decided(api, &key) })
-}
-
-/// The warning about a release of these completed keys.
-pub(super) fn risk(keys: &[Value]) -> &'static str {
-    let is_refused_order = |key: &Value| {
-        key["response"]["order"] == true && key["response"]["status"].as_u64() < Some(500)
-    };
-    if keys.iter().any(table::may_be_paid) {
-        MAY_BE_PAID
-    } else if keys.iter().any(is_refused_order) {
-        MAY_BE_CHARGED
-    } else if keys.iter().all(table::is_refusal) {
-        MAY_HAVE_WORKED
-    } else {
-        RUNS_AGAIN
-    }
-}
-
-/// The warning about a release of these unknown keys, if one of them can outlive its receipt.
-pub(super) fn about_receipts(keys: &[Value]) -> Option<&'static str> {
-    keys.iter().any(|key| key["sent_with_receipt"] == true).then_some(OLD_RECEIPT)
-}
-
-/// Takes the lock of a key from a holder that can't be working anymore.
-pub(super) async fn force(
-    api: &ApiArguments,
-    id: &str,
-    decision: &Decision,
-) -> Result<Output, Failed> {
-    let client = client(api)?;
-    let (id, token) = match client.get(&format!("/keys/{id}")).await {
-        Ok(key) => looked_at(&key, decision),
-        // A lock without a record has no attempt yet.
-        Err(ApiError::Refused { code, .. }) if code == "key-absent" => (id.to_owned(), Value::Null),
-        Err(error) => return Err(error.into()),
-    };
-    let wanted = release_of(decision, &token, true);
-    let key = client.post(&format!("/keys/{id}/release"), &wanted).await?;
-    Ok(Output::decided(api, &key))
-}
-
-/// What happens if this key is released.
-fn consequence(key: &Value) -> String {
-    let wait = match key["may_still_run_seconds"].as_u64() {
-        None | Some(0) => String::new(),
-        Some(seconds) => {
-            format!(
-                "The API may still be working on it for {seconds} seconds. Wait before you decide.\n"
-            )
-        }
-    };
-    format!(
-        "{wait}The next retry runs. If the operation ran after all, it runs twice.\n\
-         Are you sure that it did not run?"
-    )
-}
-
 pub(super) fn ask(confirm: Confirm<'_>, text: &str) -> Result<(), Failed> {
     match confirm(text) {
         Some(true) => Ok(()),
@@ -199,7 +80,11 @@ pub(super) fn ask(confirm: Confirm<'_>, text: &str) -> Result<(), Failed> {
 
 /// Asks about one key. Scripts need no `--yes` for that, so without a terminal this returns a note.
 /// It says that the key was `decided`, so print it only after the decision.
-fn ask_or_note(confirm: Confirm<'_>, text: &str, decided: &str) -> Result<String, Failed> {
+pub(super) fn ask_or_note(
+    confirm: Confirm<'_>,
+    text: &str,
+    decided: &str,
+) -> Result<String, Failed> {
     match ask(confirm, text) {
         Err(Failed::Usage(_)) => Ok(format!(
             "note: the key was {decided} without a question, because there is no terminal; \
@@ -209,61 +94,39 @@ fn ask_or_note(confirm: Confirm<'_>, text: &str, decided: &str) -> Result<String
     }
 }
 
-/// The full id of a key, and the fencing token of the attempt to decide about.
-fn looked_at(key: &Value, decision: &Decision) -> (String, Value) {
-    let token = decision.fencing_token.map_or_else(|| key["fencing_token"].clone(), Value::from);
-    (table::word(&key["id"]), token)
-}
-
-pub(super) fn headers(answer: &Answer) -> Result<Value, Failed> {
+pub(super) fn headers(answer: &Answer) -> Result<Vec<(String, String)>, Failed> {
     let lines = answer.headers.iter().map(|(name, value)| {
         let value = value.to_str().map_err(|_| usage("a header value is not ASCII"))?;
-        Ok(json!([name.as_str(), value]))
+        Ok((name.to_string(), value.to_owned()))
     });
     lines.collect()
 }
 
-/// What the API needs to resolve a key.
+/// What the API needs to resolve a key. It refuses a missing status.
 pub(super) fn resolve_of(
     decision: &Decision,
-    token: &Value,
+    token: u64,
     status: Option<u16>,
-    headers: &Value,
+    headers: Vec<(String, String)>,
     body: Vec<u8>,
-) -> Value {
-    let mut wanted = json!({
-        "reason": decision.reason,
-        "actor": actor(decision),
-        "fencing_token": token,
-        "status": status,
-        "headers": headers,
-    });
-    match String::from_utf8(body) {
-        Ok(text) => wanted["body"] = text.into(),
-        Err(bytes) => wanted["body_base64"] = BASE64_STANDARD.encode(bytes.as_bytes()).into(),
+) -> Resolve {
+    let (body, body_base64) = match String::from_utf8(body) {
+        Ok(text) => (Some(text), None),
+        Err(bytes) => (None, Some(BASE64_STANDARD.encode(bytes.as_bytes()))),
+    };
+    Resolve {
+        reason: decision.reason.clone(),
+        actor: Some(actor(decision)),
+        fencing_token: LookedAt::Named(Some(token)),
+        status: status.unwrap_or_default(),
+        headers,
+        body,
+        body_base64,
     }
-    wanted
-}
-
-/// What the API needs to release a key.
-pub(super) fn release_of(decision: &Decision, token: &Value, force: bool) -> Value {
-    json!({
-        "reason": decision.reason,
-        "actor": actor(decision),
-        "fencing_token": token,
-        "force": force,
-    })
-}
-
-/// What the API needs to release a completed key.
-pub(super) fn completed_of(decision: &Decision, token: &Value) -> Value {
-    let mut wanted = release_of(decision, token, false);
-    wanted["completed"] = true.into();
-    wanted
 }
 
 pub(super) fn is_absent(error: &ApiError) -> bool {
-    matches!(error, ApiError::Refused { code, .. } if code == DecideError::Absent.code())
+    error.has_code(DecideError::Absent.code())
 }
 
 /// The body as a person can read it.
@@ -271,7 +134,7 @@ fn shown(body: &[u8]) -> String {
     match std::str::from_utf8(body) {
         Ok("") => "  (no body)\n".to_owned(),
         Ok(text) => {
-            let lines = text.lines().map(|line| format!("  {}\n", table::word(&line.into())));
+            let lines = text.lines().map(|line| format!("  {}\n", printable(line)));
             lines.collect()
         }
         Err(_) => format!("  ({} bytes)\n", body.len()),

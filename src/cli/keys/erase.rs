@@ -1,15 +1,17 @@
 //! Erases the response of one key.
 
-use serde_json::json;
-
-use super::{Confirm, Failed, Output, arguments::Erasure, client, decide::ask, input, table};
+use super::{
+    Confirm, Failed, Output, advice::Routes, arguments::Erasure, client, decide::ask, input, table,
+};
+use crate::admin::types::{Erase, Key, State};
 
 pub(super) async fn erase(erasure: &Erasure, confirm: Confirm<'_>) -> Result<Output, Failed> {
     let Erasure { api, id, reason, actor, yes } = erasure;
     let client = client(api)?;
-    let key = client.get(&format!("/keys/{id}")).await?;
+    let key: Key = client.get(&format!("/keys/{id}")).await?.read()?;
+    let routes = Routes::read(&client).await?;
     // The gateway refuses all other keys, and says why.
-    if !yes && key["state"] == "completed" {
+    if !yes && key.state == State::Completed {
         let text =
             format!("{}\nRetries will not get this response anymore. Erase it?", table::key(&key));
         // Without a terminal, nobody is asked.
@@ -17,7 +19,8 @@ pub(super) async fn erase(erasure: &Erasure, confirm: Confirm<'_>) -> Result<Out
             return Err(refused);
         }
     }
-    let wanted = json!({ "reason": reason, "actor": actor.clone().unwrap_or_else(input::user) });
-    let key = client.post(&format!("/keys/{}/erase", table::word(&key["id"])), &wanted).await?;
-    Ok(Output::decided(api, &key))
+    let actor = Some(actor.clone().unwrap_or_else(input::user));
+    let wanted = Erase { reason: reason.clone(), actor };
+    let reply = client.post(&format!("/keys/{}/erase", key.id), &wanted).await?;
+    Output::decided(api, &reply, &routes)
 }

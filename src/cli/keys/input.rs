@@ -1,17 +1,16 @@
 //! Reads what is not in the arguments: files, standard input and the environment.
 
-use std::{path::Path, time::UNIX_EPOCH};
+use std::{collections::BTreeMap, path::Path, time::UNIX_EPOCH};
 
 use http::{HeaderName, HeaderValue};
 use oncegate_core::{
     domain::{CertificateName, ClaimValues, Cookie, Timestamp},
     text,
 };
-use serde_json::{Map, Value};
 
 use super::{Failed, arguments::header, usage};
 use crate::{
-    admin::KeyName,
+    admin::{KeyName, types::HeaderLines},
     captured::argument::{MAX_FILE, read},
 };
 
@@ -86,27 +85,24 @@ fn certificate_name(line: &[u8]) -> Option<(CertificateName, &str)> {
 }
 
 /// The scope in the form of the API.
-pub(super) fn members(key: &KeyName) -> Result<Value, Failed> {
+pub(super) fn members(key: &KeyName) -> Result<BTreeMap<String, HeaderLines>, Failed> {
     let KeyName { scope, certificate, claims, .. } = key;
-    let mut members = Map::new();
+    let mut members = BTreeMap::<_, Vec<_>>::new();
+    let mut add = |name, line: &str| members.entry(name).or_default().push(line.to_owned());
     for kind in CertificateName::ALL {
-        let names: Vec<_> = certificate.of(kind).collect();
-        if !names.is_empty() {
-            members.insert(kind.as_str().to_owned(), names.into());
-        }
+        certificate.of(kind).for_each(|name| add(kind.as_str().to_owned(), name));
     }
-    for name in scope.keys() {
-        let lines = scope.get_all(name).iter().map(|value| {
-            let text = std::str::from_utf8(value.as_bytes());
-            text.map(Value::from).map_err(|_| usage(&format!("the value of {name} is not UTF-8")))
-        });
-        members.insert(name.to_string(), lines.collect::<Result<Vec<_>, _>>()?.into());
+    for (name, value) in scope {
+        let line = std::str::from_utf8(value.as_bytes());
+        add(
+            name.to_string(),
+            line.map_err(|_| usage(&format!("the value of {name} is not UTF-8")))?,
+        );
     }
-    for (name, _) in claims.iter() {
-        let values = claims.iter().filter(|(other, _)| *other == name).map(|(_, value)| value);
-        members.insert(format!("{}{name}", ClaimValues::PREFIX), values.collect());
+    for (name, value) in claims.iter().filter_map(|(name, value)| Some((name, value?))) {
+        add(format!("{}{name}", ClaimValues::PREFIX), value);
     }
-    Ok(members.into())
+    Ok(members.into_iter().map(|(name, lines)| (name, HeaderLines::Several(lines))).collect())
 }
 
 /// Reads a whole file. `-` is standard input.

@@ -5,7 +5,6 @@ mod arguments;
 mod batch;
 mod bulk;
 mod columns;
-mod counts;
 mod decide;
 mod erase;
 mod file;
@@ -16,20 +15,20 @@ mod input;
 mod listing;
 mod pages;
 mod rebind;
+mod release;
 mod reload;
 mod report;
-mod summary;
 mod table;
 mod token;
-mod verdict;
-mod would_refuse;
 
 use std::path::Path;
 
 use oncegate_core::{domain::KeyId, settings::ProcessEnvironment, telemetry::Chain};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use self::{
+    advice::Routes,
     arguments::{ApiArguments, Decision, State},
     pages::{Pages, list},
     token::Token,
@@ -41,7 +40,10 @@ pub(super) use self::{
 };
 use super::Exit;
 use crate::{
-    admin::{ApiClient, ApiError, KeyName, check_id_to_decide},
+    admin::{
+        ApiClient, ApiError, KeyName, Reply, check_id_to_decide,
+        types::{Key, Lookup},
+    },
     app,
     config::{self, Setup},
 };
@@ -65,6 +67,15 @@ pub(super) enum Failed {
     Refused(String),
 }
 
+/// What `keys path --json` prints.
+#[derive(Serialize)]
+struct Place {
+    id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    previous: Option<Box<Place>>,
+    znode: Option<String>,
+}
+
 /// Shows a text and waits for a yes or a no. Returns `None` without a terminal.
 pub(super) type Confirm<'a> = &'a (dyn Fn(&str) -> Option<bool> + Sync);
 
@@ -80,22 +91,23 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
             }
         }
         Keys::Show { api, id } => {
-            let key = client(api)?.get(&format!("/keys/{id}")).await?;
+            let client = client(api)?;
+            let key = client.get(&format!("/keys/{id}")).await?;
             let note = check_id_to_decide(id).err().map(|_| {
                 format!(
                     "note: this is the key whose id begins with {id}; to find the key that a client \
                      sent as {id}, use `oncegate keys lookup`\n"
                 )
             });
-            Ok(Output { note: note.unwrap_or_default(), ..Output::key(api, &key) })
+            Ok(Output { note: note.unwrap_or_default(), ..Output::key(api, &client, &key).await? })
         }
         Keys::Find { api, text, csv } => find::find(api, text, *csv).await,
         Keys::Lookup { api, name } => {
             let name = key_name(name)?;
             let scope = input::members(&name)?;
-            let wanted = json!({ "route": name.route, "key": name.key, "scope": scope });
-            let key = client(api)?.post("/keys/lookup", &wanted).await?;
-            Ok(Output::key(api, &key))
+            let (client, wanted) =
+                (client(api)?, Lookup { route: name.route, key: name.key, scope });
+            Output::key(api, &client, &client.post("/keys/lookup", &wanted).await?).await
         }
         Keys::Erase(erasure) => erase::erase(erasure, confirm).await,
         Keys::Path { config, name, json } => path(config, name, *json),
@@ -127,11 +139,9 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
             Err(usage("--route, --cause and --since only work with --not-found or --status"))
         }
         Keys::Release { api, id, released, filter, force, decision } => match id {
-            Some(id) if *force => decide::force(api, id, decision).await,
-            Some(id) if released.completed => {
-                decide::release_completed(api, id, decision, confirm).await
-            }
-            Some(id) => decide::release(api, id, decision, confirm).await,
+            Some(id) if *force => release::force(api, id, decision).await,
+            Some(id) if released.completed => release::completed(api, id, decision, confirm).await,
+            Some(id) => release::unknown(api, id, decision, confirm).await,
             None => bulk::release(api, released, filter, decision, confirm).await,
         },
     }
@@ -150,12 +160,12 @@ fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
     let previous = previous.filter(|previous| *previous != id);
     let backend = config.plan().backend();
     if as_json {
-        let place = |id: KeyId| json!({ "id": id.to_string(), "znode": backend.locate(&id) });
-        let mut places = place(id);
-        if let Some(previous) = previous {
-            places["previous"] = place(previous);
-        }
-        return Ok(Output::json(&places));
+        let place =
+            |id: KeyId| Place { id: id.to_string(), previous: None, znode: backend.locate(&id) };
+        return Ok(Output::json(&Place {
+            previous: previous.map(place).map(Box::new),
+            ..place(id)
+        }));
     }
     let line = |id| backend.locate(&id).unwrap_or_else(|| id.to_string()) + "\n";
     let text = [id].into_iter().chain(previous).map(line).collect();
@@ -199,19 +209,31 @@ impl Output {
         Self { text, ..Self::default() }
     }
 
-    fn json(value: &Value) -> Self {
-        Self::text(format!("{value:#}\n"))
+    fn json(value: &impl Serialize) -> Self {
+        let text = serde_json::to_string_pretty(value);
+        Self::text(text.expect("names are strings, and no value can fail") + "\n")
     }
 
-    fn key(api: &ApiArguments, key: &Value) -> Self {
+    /// With each member, also with those that only a newer release knows.
+    fn as_arrived(reply: &Reply) -> Result<Self, Failed> {
+        Ok(Self::json(&reply.read::<Value>()?))
+    }
+
+    async fn key(api: &ApiArguments, client: &ApiClient, reply: &Reply) -> Result<Self, Failed> {
         if api.json {
-            return Self::json(key);
+            return Self::as_arrived(reply);
         }
-        Self::text(table::key(key) + &advice::advice(key))
+        let key: Key = reply.read()?;
+        Ok(Self::text(table::key(&key) + &Routes::read(client).await?.advice(&key)))
     }
 
-    fn decided(api: &ApiArguments, key: &Value) -> Self {
-        if api.json { Self::json(key) } else { Self::text(advice::decided(key)) }
+    /// For a decision that leaves a key.
+    fn decided(api: &ApiArguments, reply: &Reply, routes: &Routes) -> Result<Self, Failed> {
+        if api.json {
+            Self::as_arrived(reply)
+        } else {
+            Ok(Self::text(routes.decided(&reply.read()?)))
+        }
     }
 }
 
@@ -227,9 +249,10 @@ impl From<ApiError> for Failed {
             ApiError::Refused { status, detail, .. } if status.as_u16() == 400 => {
                 Self::Usage(detail.clone())
             }
-            ApiError::Refused { .. } | ApiError::NotAsked(_) | ApiError::Foreign { .. } => {
-                Self::Refused(Chain(&error).to_string())
-            }
+            ApiError::Refused { .. }
+            | ApiError::NotAsked(_)
+            | ApiError::Foreign { .. }
+            | ApiError::Unreadable(_) => Self::Refused(Chain(&error).to_string()),
         }
     }
 }

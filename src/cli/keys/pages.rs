@@ -1,13 +1,13 @@
 //! Reads the pages of a list.
 
-use bytes::Bytes;
-use http::StatusCode;
-use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Failed;
-use crate::admin::{ApiClient, ApiError};
+use crate::admin::{
+    ApiClient, ApiError, Reply,
+    types::{Key, Page},
+};
 
 /// Keys on one page of the API.
 const PAGE: u64 = 1000;
@@ -25,35 +25,16 @@ pub(super) struct Pages {
 struct EarlyRequest {
     target: String,
     /// It is a task, so that a slow reader of the output can't make it time out.
-    response: AbortOnDropHandle<Result<Bytes, ApiError>>,
+    response: AbortOnDropHandle<Result<Reply, ApiError>>,
 }
 
-/// A page whose keys are read as `Key`.
-#[derive(Deserialize)]
-pub(super) struct Page<Key> {
-    pub(super) keys: Vec<Key>,
-    #[serde(default)]
-    pub(super) unreadable: Vec<Value>,
-    /// Only an explicit `null` ends a list. By default, serde would accept a missing member, too.
-    #[serde(deserialize_with = "Option::deserialize")]
-    pub(super) next: Option<String>,
-}
-
-/// Reads pages until there are enough keys, and joins them in memory.
-pub(super) async fn list(
-    client: &ApiClient,
-    filter: &str,
-    limit: u64,
-    after: Option<&str>,
-) -> Result<Value, Failed> {
-    let mut pages = Pages::new(client.clone(), filter, limit, after);
-    let (mut keys, mut unreadable, mut next) = (Vec::new(), Vec::new(), None);
-    while let Some(page) = pages.next::<Value>().await? {
+/// Reads all keys that fit the `filter` into memory.
+pub(super) async fn list(client: &ApiClient, filter: &str) -> Result<Vec<Key>, Failed> {
+    let (mut pages, mut keys) = (Pages::new(client.clone(), filter, u64::MAX, None), Vec::new());
+    while let Some(page) = pages.next().await? {
         keys.extend(page.keys);
-        unreadable.extend(page.unreadable);
-        next = page.next;
     }
-    Ok(json!({ "keys": keys, "unreadable": unreadable, "next": next }))
+    Ok(keys)
 }
 
 /// Finds the cursor without parsing the page, because a gateway writes it last.
@@ -73,18 +54,16 @@ impl Pages {
     }
 
     /// Returns the next page, or `None` after the last. Cancel safe: a later call asks for the same page.
-    pub(super) async fn next<Key: DeserializeOwned>(
-        &mut self,
-    ) -> Result<Option<Page<Key>>, ApiError> {
+    pub(super) async fn next<K: DeserializeOwned>(&mut self) -> Result<Option<Page<K>>, ApiError> {
         if self.missing_keys == 0 {
             return Ok(None);
         }
         let json = self.read().await?;
         // With fewer missing keys, the size of the next page depends on the keys of this one.
         if self.missing_keys >= 2 * PAGE {
-            self.early = guess_cursor(&json).map(|cursor| self.ask_early(cursor));
+            self.early = guess_cursor(json.bytes()).map(|cursor| self.ask_early(cursor));
         }
-        let page = Page::<Key>::parse(&json)?;
+        let page: Page<K> = json.read()?;
         self.missing_keys = match page.next {
             Some(_) => self.missing_keys.saturating_sub(page.keys.len() as u64),
             None => 0,
@@ -94,7 +73,7 @@ impl Pages {
     }
 
     /// Uses the early request only if the parsed page has confirmed its guess.
-    async fn read(&mut self) -> Result<Bytes, ApiError> {
+    async fn read(&mut self) -> Result<Reply, ApiError> {
         let target = self.target(self.after.as_deref());
         if let Some(early) = self.early.take()
             && early.target == target
@@ -102,13 +81,13 @@ impl Pages {
         {
             return response;
         }
-        self.client.get_bytes(&target).await
+        self.client.get(&target).await
     }
 
     fn ask_early(&self, cursor: &str) -> EarlyRequest {
         let target = self.target(Some(cursor));
         let (client, asked) = (self.client.clone(), target.clone());
-        let task = tokio::spawn(async move { client.get_bytes(&asked).await });
+        let task = tokio::spawn(async move { client.get(&asked).await });
         EarlyRequest { target, response: AbortOnDropHandle::new(task) }
     }
 
@@ -119,16 +98,6 @@ impl Pages {
             query.append_pair("after", after);
         }
         format!("/keys?{}", query.finish())
-    }
-}
-
-// === impl Page ===
-
-impl<Key: DeserializeOwned> Page<Key> {
-    fn parse(json: &[u8]) -> Result<Self, ApiError> {
-        // Checking the whole text at once is faster than checking each string.
-        let page = str::from_utf8(json).ok().and_then(|json| serde_json::from_str(json).ok());
-        page.ok_or(ApiError::Foreign { status: StatusCode::OK })
     }
 }
 

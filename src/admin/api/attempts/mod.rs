@@ -9,7 +9,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::domain::Timestamp;
 use oncegate_tower::watch::{Row, Table};
-use serde_json::{Value, json};
+
+use crate::admin::types::{self, Report};
 
 /// Nothing succeeds on a route if no gateway has had a success for this long,
 const MIN_SILENCE: Duration = Duration::from_mins(3);
@@ -76,18 +77,17 @@ impl Attempts {
     }
 
     /// The counts cover the time from `since` to `now`.
-    pub(super) fn add_to(self, report: &mut Value, since: Timestamp, now: Timestamp) {
+    pub(super) fn add_to(self, report: &mut Report, since: Timestamp, now: Timestamp) {
         let routes = self.routes.into_iter().filter(|(_, it)| it.succeeded + it.failed > 0);
-        let routes = routes.map(|(name, route)| (name, route.value(since, now)));
-        report["attempts"] = Value::Object(routes.collect());
-        report["attempts_complete"] = (!self.has_old_gateway).into();
+        report.attempts = routes.map(|(name, route)| (name, route.shown(since, now))).collect();
+        report.attempts_complete = !self.has_old_gateway;
     }
 }
 
 // === impl Route ===
 
 impl Route {
-    fn value(&self, since: Timestamp, now: Timestamp) -> Value {
+    fn shown(&self, since: Timestamp, now: Timestamp) -> types::Attempts {
         let failures: u64 = self.streaks.values().map(|marks| self.since_success(marks)).sum();
         let last = self.last_failure.as_ref().filter(|_| failures > 0);
         let failing_since = last.and(self.last_success.or(self.streaks.keys().next().copied()));
@@ -95,17 +95,17 @@ impl Route {
         let nothing_succeeds = failures >= MIN_FAILURES
             && failing_since.is_some_and(|at| now.since(at.max(since)) >= MIN_SILENCE)
             && last.is_some_and(|(at, _)| now.since(*at) <= MAX_FAILURE_AGE);
-        json!({
-            "succeeded": self.succeeded,
-            "failed": self.failed,
-            "refused": self.refused,
-            "last_success_at": self.last_success.map(Timestamp::to_rfc3339),
-            "last_failure_at": self.last_failure.as_ref().map(|(at, _)| at.to_rfc3339()),
-            "failed_since_success": failures,
-            "last_cause": last.map(|(_, cause)| cause),
-            "failing_since": failing_since.map(Timestamp::to_rfc3339),
-            "nothing_succeeds": nothing_succeeds,
-        })
+        types::Attempts {
+            succeeded: self.succeeded,
+            failed: self.failed,
+            refused: self.refused.clone(),
+            last_success_at: self.last_success.map(Timestamp::to_rfc3339),
+            last_failure_at: self.last_failure.as_ref().map(|(at, _)| at.to_rfc3339()),
+            failed_since_success: failures,
+            last_cause: last.map(|(_, cause)| cause.clone()),
+            failing_since: failing_since.map(Timestamp::to_rfc3339),
+            nothing_succeeds,
+        }
     }
 
     /// How many failures of a streak are known to follow the last success of all gateways.

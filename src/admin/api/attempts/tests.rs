@@ -12,6 +12,7 @@ use oncegate_tower::{
     idempotency::{self, Protection},
     watch::Tally,
 };
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::*;
@@ -80,12 +81,12 @@ impl World {
         for (tally, _) in &self.gateways {
             tally.flush().await;
         }
-        let (mut attempts, mut report) = (Attempts::default(), json!({}));
+        let (mut attempts, mut report) = (Attempts::default(), Report::default());
         for json in self.stored.0.lock().unwrap().values() {
             attempts.add(&Row::all_in(&Counts::read(json)));
         }
         attempts.add_to(&mut report, START, self.clock.wall());
-        report
+        json!({ "attempts": report.attempts, "attempts_complete": report.attempts_complete })
     }
 
     /// The failures since the last success, and whether nothing succeeds.

@@ -2,7 +2,8 @@
 
 use std::{
     cmp::Reverse,
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -12,7 +13,7 @@ use oncegate_core::{
 };
 use oncegate_ledger::{Entry, KeyState, LedgerError};
 
-use crate::admin::Directory;
+use crate::admin::{Directory, types::Undecided, verdict};
 
 /// Further keys are not read, and count as needing a person.
 pub(super) const MAX_KEYS: usize = 100_000;
@@ -65,10 +66,19 @@ struct Known {
 #[derive(Debug)]
 enum Kind {
     Alias,
-    /// No retry is sent, whatever the route says.
-    Undecided,
+    /// It awaits no resend, whatever the route says. `None` if it can't be read.
+    Undecided(Option<Brief>),
     /// Each count asks its route, because the time, a reload or a suspension can end its resends.
     Marked(Box<Entry>),
+}
+
+/// What decides what the retries of an undecided key get, and until when.
+#[derive(Clone, Debug)]
+struct Brief {
+    route: Arc<str>,
+    attempt: u32,
+    is_keyless: bool,
+    expires_at: Option<Timestamp>,
 }
 
 // === impl KnownKeys ===
@@ -134,7 +144,7 @@ impl KnownKeys {
             Ok(Some(entry)) if entry.state == KeyState::Unknown => Kind::of(entry),
             // A retry can leave it unknown again, so the next look must take it for a new key.
             Ok(Some(_) | None) => return false,
-            Err(LedgerError::RecordUnreadable { .. }) => Kind::Undecided,
+            Err(LedgerError::RecordUnreadable { .. }) => Kind::Undecided(None),
             Err(_) => match earlier {
                 Some(earlier) => earlier.kind,
                 None => return true,
@@ -152,8 +162,10 @@ impl KnownKeys {
             known.awaits_since = None;
             match &known.kind {
                 Kind::Alias => aliases += 1,
-                Kind::Undecided => {}
-                Kind::Marked(entry) if has_ended(entry, now) => known.kind = Kind::Undecided,
+                Kind::Undecided(_) => {}
+                Kind::Marked(entry) if has_ended(entry, now) => {
+                    known.kind = Kind::Undecided(Some(Brief::of(entry)))
+                }
                 Kind::Marked(entry) => {
                     let Some(Ok(_)) = directory.resent_until(entry) else { continue };
                     // Retries that keep failing must not hide an old key.
@@ -167,6 +179,30 @@ impl KnownKeys {
         Census { unknown: total.saturating_sub(aliases + census.awaiting_retry), ..census }
     }
 
+    /// Groups the keys that awaited no resend at the last count by their route, and by what their retries get.
+    pub(in crate::admin::api) fn undecided(&self, directory: &dyn Directory) -> Vec<Undecided> {
+        let briefs = self.keys.values().filter_map(|known| match &known.kind {
+            Kind::Undecided(brief) => brief.clone(),
+            Kind::Marked(entry) if known.awaits_since.is_none() => Some(Brief::of(entry)),
+            Kind::Alias | Kind::Marked(_) => None,
+        });
+        let (mut routes, mut groups) = (HashMap::new(), BTreeMap::new());
+        for Brief { route: name, attempt, is_keyless, expires_at } in briefs {
+            let route = routes.entry(Arc::clone(&name)).or_insert_with(|| directory.route(&name));
+            let retry = verdict::retry_of_undecided(route.as_ref(), attempt, is_keyless);
+            let (count, first_expiry) = groups.entry((name, retry)).or_insert((0, None));
+            *count += 1;
+            *first_expiry = expires_at.into_iter().chain(*first_expiry).min();
+        }
+        let groups = groups.into_iter().map(|((route, retry), (count, expiry))| Undecided {
+            route: route.to_string(),
+            retry,
+            count,
+            expires_at: expiry.map(Timestamp::to_rfc3339),
+        });
+        groups.collect()
+    }
+
     /// Whether a status would be wrong or slow without further looks in the background.
     pub(super) fn needs_look(&self) -> bool {
         self.has_unread || self.keys.values().any(|known| known.awaits_since.is_some())
@@ -178,7 +214,7 @@ impl KnownKeys {
 impl Kind {
     fn of(entry: Entry) -> Self {
         if has_ended(&entry, Clock::system().wall()) {
-            return Self::Undecided;
+            return Self::Undecided(Some(Brief::of(&entry)));
         }
         Self::Marked(Box::new(Entry { request: None, ..entry }))
     }
@@ -188,6 +224,19 @@ impl Kind {
         let Self::Marked(earlier) = self else { return false };
         let limit = now.annex().resend.as_ref().and_then(|mark| mark.limit);
         now.attempt != earlier.attempt && limit.is_some_and(|limit| limit.max != u32::MAX)
+    }
+}
+
+// === impl Brief ===
+
+impl Brief {
+    fn of(entry: &Entry) -> Self {
+        Self {
+            route: Arc::clone(&entry.origin.route),
+            attempt: entry.attempt,
+            is_keyless: entry.key.is_keyless(),
+            expires_at: entry.expires_at,
+        }
     }
 }
 

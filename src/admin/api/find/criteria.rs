@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, NoteKind, References};
+use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, References};
 use oncegate_ledger::Entry;
 
 use super::{
     matched::{Fit, Matched, Rank, trim},
-    near::{Likeness, Loose},
+    near::Loose,
 };
-use crate::admin::{Directory, is_listed_apart};
+use crate::admin::{Directory, is_listed_apart, types::Likeness};
 
 pub(super) struct Criteria {
     text: String,
@@ -38,25 +38,6 @@ pub(super) enum Verdict {
     Encrypted,
     /// Its name doesn't match, and nothing says which order it belongs to.
     Orderless,
-}
-
-/// What a key counts as in `paid`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Paid {
-    Success,
-    /// A form gets one after a payment, but also after a refusal.
-    Redirect,
-}
-
-/// Whether the key has the last response of its request, and that can follow a payment.
-/// The event of a webhook is no payment.
-pub(super) fn paid(entry: &Entry, directory: &dyn Directory) -> Option<Paid> {
-    let paid = match entry.answer.as_ref()?.status.as_u16() {
-        200..=299 => Paid::Success,
-        302 | 303 => Paid::Redirect,
-        _ => return None,
-    };
-    (!entry.has_note(NoteKind::NextHop) && !directory.is_event(entry)).then_some(paid)
 }
 
 fn unquoted(key: &str) -> Option<IdempotencyKey> {

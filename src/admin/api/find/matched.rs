@@ -1,8 +1,6 @@
 //! Says which values of a key equal the text of a search, and how much that means.
 
-use serde_json::{Value, json};
-
-use crate::admin::{FORWARDED_KEY, ORDER, is_listed_apart};
+use crate::admin::{FORWARDED_KEY, ORDER, is_listed_apart, types::MatchedValues};
 
 /// The values of one key that equal the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,13 +72,8 @@ impl Matched {
         matches!(self.rank, Rank::Order | Rank::Possible)
     }
 
-    /// Adds the member `matched` to the view of the key.
-    pub(super) fn add_to(&self, mut view: Value) -> Value {
-        view["matched"] = json!({
-            "key": self.key.is_some(),
-            "references": self.references,
-            "counts": self.counts(),
-        });
-        view
+    pub(super) fn values(&self) -> MatchedValues {
+        let references = self.references.clone();
+        MatchedValues { key: self.key.is_some(), references, counts: self.counts() }
     }
 }

@@ -30,7 +30,8 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, header};
 use http_body::Frame;
 use oncegate_core::domain::IdempotencyKey;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::Value;
 use tokio::{
     select,
     sync::{Semaphore, mpsc},
@@ -39,7 +40,10 @@ use tokio::{
 
 use self::{criteria::Criteria, pace::Pace, search::Search};
 use super::{
-    super::problem::{Code, Problem},
+    super::{
+        problem::{Code, Problem},
+        types::{self, Find, Progress, SearchLine},
+    },
     Answered, Api, NO_STORE, body,
 };
 
@@ -77,7 +81,7 @@ pub(super) async fn find(
     State((api, searches)): State<(Api, Arc<Searches>)>,
     request: Request,
 ) -> Answered {
-    let criteria = criteria(&body::read(request.into_body()).await?, &api)?;
+    let (criteria, explain) = parse(&body::read(request.into_body()).await?, &api)?;
     let place = Arc::clone(&searches.all).try_acquire_owned().map_err(|_| {
         let detail = format!("this gateway runs {MAX_SEARCHES} searches already; try again later");
         Problem::new(Code::TooManySearches, detail)
@@ -86,7 +90,7 @@ pub(super) async fn find(
     let (sender, receiver) = mpsc::channel(3 * MAX_MATCHES + 2);
     drop(tokio::spawn(async move {
         let (lines, seen) = (Lines(sender), AtomicU64::new(0));
-        let search = Search::new(&api, &searches, criteria, &lines, &seen);
+        let search = Search::new(&api, &searches, criteria, explain, &lines, &seen);
         // A search can be dropped anywhere, like a request for a list.
         let end = select! {
             end = search.run() => end,
@@ -94,24 +98,27 @@ pub(super) async fn find(
             () = lines.0.closed() => return,
         };
         drop(place);
-        lines.send("end", &end);
+        lines.send(&end);
     }));
     Ok((HEADERS, Body::new(LinesBody(receiver))).into_response())
 }
 
-/// Checks the body by hand, because the errors of serde quote it.
-fn criteria(body: &Value, api: &Api) -> Result<Criteria, Problem> {
+/// Drops the error of serde, because that quotes the body.
+fn parse(body: &Value, api: &Api) -> Result<(Criteria, bool), Problem> {
     const MAX: usize = IdempotencyKey::MAX_LENGTH;
-    let text = body.as_object().filter(|it| it.len() == 1).and_then(|it| it.get("text")?.as_str());
-    let text = text.ok_or_else(|| {
-        Problem::bad_request("the body must be an object whose only member is the string `text`")
-    })?;
-    match matched::trim(text) {
+    // serde also reads a struct from an array.
+    let Find { text, explain } =
+        Find::deserialize(body).ok().filter(|_| body.is_object()).ok_or_else(|| {
+            Problem::bad_request(
+                "the body must be an object with the string `text`, and at most the flag `explain`",
+            )
+        })?;
+    match matched::trim(&text) {
         "" => Err(Problem::bad_request("the text is empty; write a key or a reference")),
         text if text.len() > MAX => Err(Problem::bad_request(format_args!(
             "the text is too long; no key or reference has more than {MAX} bytes"
         ))),
-        text => Ok(Criteria::new(text, Arc::clone(&api.directory))),
+        text => Ok((Criteria::new(text, Arc::clone(&api.directory)), explain)),
     }
 }
 
@@ -130,9 +137,9 @@ impl Default for Searches {
 // === impl Lines ===
 
 impl Lines {
-    fn send(&self, name: &str, json: &impl std::fmt::Display) {
+    fn send(&self, line: &SearchLine) {
         // Fails only if the client has gone.
-        drop(self.0.try_send(format!("{{\"{name}\":{json}}}\n").into()));
+        drop(self.0.try_send((types::write(line) + "\n").into()));
     }
 
     /// Runs until it is dropped. Leaves a line out while the client hasn't read the earlier ones.
@@ -140,7 +147,8 @@ impl Lines {
         loop {
             sleep(PROGRESS_INTERVAL).await;
             if self.0.capacity() == self.0.max_capacity() {
-                self.send("progress", &json!({ "seen": seen.load(Ordering::Relaxed) }));
+                let progress = Some(Progress { seen: seen.load(Ordering::Relaxed) });
+                self.send(&SearchLine { progress, ..SearchLine::default() });
             }
         }
     }

@@ -4,15 +4,6 @@ use oncegate_core::{domain::KeyId, settings::is_invisible};
 
 use crate::admin::short_id::MIN_DIGITS;
 
-/// Why a key is a near match.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Likeness {
-    /// The text is its id, or the start of it.
-    Id,
-    /// The text is another spelling of its name or of a reference.
-    Spelling,
-}
-
 /// The text of a search, without what people type or paste in different ways.
 pub(super) struct Loose {
     folded: Vec<char>,
@@ -37,17 +28,6 @@ fn visible(text: &str) -> impl Iterator<Item = char> + Clone {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
         _ => c,
     })
-}
-
-// === impl Likeness ===
-
-impl Likeness {
-    pub(super) const fn code(self) -> &'static str {
-        match self {
-            Self::Id => "id",
-            Self::Spelling => "spelling",
-        }
-    }
 }
 
 // === impl Loose ===

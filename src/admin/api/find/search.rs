@@ -10,7 +10,6 @@ use std::{
 
 use oncegate_core::domain::KeyId;
 use oncegate_ledger::{Entry, KeyState, LedgerError, ListError, Page, Query};
-use serde_json::{Value, json};
 use tokio::{
     join,
     task::{JoinError, JoinSet, spawn_blocking},
@@ -22,14 +21,19 @@ use super::{
     criteria::{Criteria, Hit, Verdict},
     groups::Matches,
     matched::{Matched, Rank},
-    near::Likeness,
     unseen::Unseen,
+};
+use crate::admin::{
+    types::{Key, Likeness, Near, SearchEnd, SearchLine, SearchSummary},
+    verdict,
 };
 
 pub(super) struct Search<'a> {
     api: &'a Api,
     searches: &'a Searches,
     criteria: Arc<Criteria>,
+    /// Whether the lines get a summary.
+    explain: bool,
     lines: &'a Lines,
     seen: &'a AtomicU64,
     /// The keys that were sent.
@@ -93,6 +97,7 @@ impl<'a> Search<'a> {
         api: &'a Api,
         searches: &'a Searches,
         criteria: Criteria,
+        explain: bool,
         lines: &'a Lines,
         seen: &'a AtomicU64,
     ) -> Self {
@@ -103,6 +108,7 @@ impl<'a> Search<'a> {
             api,
             searches,
             criteria,
+            explain,
             lines,
             seen,
             matches,
@@ -118,7 +124,7 @@ impl<'a> Search<'a> {
     }
 
     /// Sends the matches, and returns the end. Cancel safe.
-    pub(super) async fn run(mut self) -> Value {
+    pub(super) async fn run(mut self) -> SearchLine {
         let stopped = self.read_all().await.err().map(|stopped| stopped.to_string());
         let left_out = self.has_more_matches.then(|| {
             format!(
@@ -128,25 +134,33 @@ impl<'a> Search<'a> {
         });
         let unseen = stopped.into_iter().chain(left_out).chain(self.criteria.blind_spot());
         let unseen: Vec<_> = unseen.chain(self.unseen.sentences(&*self.api.directory)).collect();
-        let near = self.near.iter().map(|(likeness, entry)| {
-            json!({ "by": likeness.code(), "key": view::value(entry, &*self.api.directory) })
-        });
+        let near = self
+            .near
+            .iter()
+            .map(|(by, entry)| Near { by: *by, key: view::explained(entry, &*self.api.directory) });
         let apart = self.apart.iter().map(|(matched, entry)| self.view(matched, entry));
-        let mut end = json!({
-            "complete": unseen.is_empty(),
-            "seen": self.seen.load(Ordering::Relaxed),
-            "unseen": unseen,
-            "near": near.collect::<Vec<_>>(),
-            "more_near": self.has_more_near,
-            "apart": apart.collect::<Vec<_>>(),
-            "more_apart": self.has_more_apart,
-        });
+        let mut end = SearchEnd {
+            complete: unseen.is_empty(),
+            seen: self.seen.load(Ordering::Relaxed),
+            unseen,
+            was_unprotected: self.api.directory.was_unprotected(),
+            near: near.collect(),
+            more_near: self.has_more_near,
+            apart: apart.collect(),
+            more_apart: self.has_more_apart,
+            ..SearchEnd::default()
+        };
         self.matches.add_to(&mut end);
-        end
+        let summary = self.summary(Some(&end));
+        SearchLine { end: Some(end), summary, ..SearchLine::default() }
     }
 
-    fn view(&self, matched: &Matched, entry: &Entry) -> Value {
-        matched.add_to(view::value(entry, &*self.api.directory))
+    fn summary(&self, end: Option<&SearchEnd>) -> Option<SearchSummary> {
+        self.explain.then(|| verdict::of_search(self.criteria.text(), &self.matches.keys(), end))
+    }
+
+    fn view(&self, matched: &Matched, entry: &Entry) -> Key {
+        Key { matched: Some(matched.values()), ..view::explained(entry, &*self.api.directory) }
     }
 
     async fn read_all(&mut self) -> Result<(), Stopped> {
@@ -259,8 +273,10 @@ impl<'a> Search<'a> {
                 Ok(None) => return Ok(()),
                 Err(error) => (matched, entry, Some(error)),
             };
-        self.matches.add(&entry, &matched, &*self.api.directory);
-        self.lines.send("match", &self.view(&matched, &entry));
+        let key = self.view(&matched, &entry);
+        self.matches.add(&entry, key.clone(), &matched, &*self.api.directory);
+        let (found, summary) = (Some(key), self.summary(None));
+        self.lines.send(&SearchLine { found, summary, ..SearchLine::default() });
         failed.map_or(Ok(()), |error| Err(ListError::from(error).into()))
     }
 

@@ -1,17 +1,19 @@
 //! A fake gateway for the tests of the admin listener.
 
 use std::{
-    collections::HashMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use http::header;
-use oncegate_core::domain::{KeyId, NotResent, StoredKey, Timestamp, Unidentified};
+use oncegate_core::domain::{KeyId, NotResent, Probed, StoredKey, Timestamp, Unidentified};
 use oncegate_ledger::{BoxFuture, Entry};
 use oncegate_tower::arbiter::Inquired;
 
-use crate::admin::{Directory, KeyName, NameError, Reloaded, RouteSummary};
+use crate::admin::{
+    Directory, KeyName, NameError, Reloaded,
+    types::{Route, Unprotected},
+};
 
 /// Knows key number 1, and records every name that it is asked for.
 #[derive(Debug, Default)]
@@ -62,13 +64,18 @@ impl Directory for Numbered {
         "gateway-1".into()
     }
 
-    fn routes(&self) -> Vec<RouteSummary> {
-        vec![RouteSummary {
+    fn routes(&self) -> Vec<Route> {
+        vec![Route {
             name: "charges".into(),
-            is_protected: true,
+            protected: true,
             scope: vec!["x-api-key".into()],
-            has_probe: false,
+            blind_attempts: Some(1),
+            ..Route::default()
         }]
+    }
+
+    fn route(&self, name: &str) -> Option<Route> {
+        self.routes().into_iter().find(|route| route.name == name)
     }
 
     fn upstreams(&self) -> Vec<Arc<str>> {
@@ -128,8 +135,12 @@ impl Directory for Numbered {
         None
     }
 
-    fn switched_off(&self) -> HashMap<String, &'static str> {
-        HashMap::new()
+    fn probe_note(&self, entry: &Entry) -> Option<Probed> {
+        entry.probed
+    }
+
+    fn was_unprotected(&self) -> Vec<Unprotected> {
+        Vec::new()
     }
 
     fn watched_routes(&self) -> Vec<String> {
@@ -145,14 +156,6 @@ impl Directory for Numbered {
     }
 
     fn client_key_routes(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn is_circuit_open(&self, _route: &str) -> bool {
-        false
-    }
-
-    fn suspended(&self, _route: &str) -> Vec<&'static str> {
         Vec::new()
     }
 

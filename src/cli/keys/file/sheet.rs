@@ -3,31 +3,30 @@
 use std::{collections::BTreeSet, iter};
 
 use csv::{Position, StringRecord, Writer};
-use serde_json::Value;
 
 use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES, TOKEN_PREFIX};
-use crate::cli::keys::{
-    summary::Summary,
-    table::{matched, word},
+use crate::{
+    admin::{types::Key, verdict::words::printable},
+    cli::keys::table::matched,
 };
 
-/// The title of a column, and its place in a key.
-pub(in crate::cli::keys) type Fact = (&'static str, fn(&Summary) -> &Value);
+/// The title of a column, and its cell for a key.
+pub(in crate::cli::keys) type Fact = (&'static str, fn(&Key) -> String);
 
 /// The columns that help to find a payment at the API.
 pub(in crate::cli::keys) const FACTS: [Fact; 9] = [
-    ("state", |key| &key.state),
-    ("route", |key| &key.route),
-    ("since", |key| &key.since),
-    ("cause", |key| &key.cause),
-    ("method", |key| &key.request.method),
-    ("path", |key| &key.request.path),
-    ("key", |key| &key.request.key),
-    ("request_id", |key| &key.request_id),
-    ("probe", |key| &key.probe["result"]),
+    ("state", |key| cell(Some(key.state.as_str()))),
+    ("route", |key| cell(Some(&key.route))),
+    ("since", |key| cell(Some(&key.since))),
+    ("cause", |key| cell(key.cause.as_deref())),
+    ("method", |key| cell(key.request.method.as_deref())),
+    ("path", |key| cell(key.request.path.as_deref())),
+    ("key", |key| cell(key.request.key.as_deref())),
+    ("request_id", |key| cell(Some(&key.request_id))),
+    ("probe", |key| cell(key.probe.as_ref().map(|probe| probe.result.code()))),
 ];
 
-const RESULT: Fact = ("result", |key| &key.response["status"]);
+const RESULT: Fact = ("result", |key| key.status().map_or_default(|status| status.to_string()));
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Column {
@@ -40,20 +39,20 @@ enum Column {
 
 /// Formats the matches of a search, and adds the columns `result`, with the status of each stored response,
 /// and `matched`.
-pub(in crate::cli::keys) fn write_with_results(page: &Value) -> String {
+pub(in crate::cli::keys) fn write_with_results(keys: &[&Key]) -> String {
     const INFALLIBLE: &str = "rows of text and of equal length are written to memory";
     let facts = [&FACTS[..], &[RESULT]].concat();
     let mut writer = Writer::from_writer(Vec::new());
-    let keys = page["keys"].as_array().map_or_default(Vec::as_slice);
-    let references = keys.iter().filter_map(|key| key["references"].as_object());
-    let references: BTreeSet<&String> = references.flat_map(|it| it.keys()).collect();
+    let references: BTreeSet<&String> = keys.iter().flat_map(|key| key.references.keys()).collect();
     let mut titles = titles(&facts, references.iter().copied());
     titles.push("matched".to_owned());
     writer.write_record(titles).expect(INFALLIBLE);
     for key in keys {
-        let mut cells = fixed_cells(&Summary::of(key), &facts);
-        cells.extend(references.iter().map(|name| cell(key["references"].get(name))));
-        cells.push(as_text(&matched(&key["matched"])));
+        let mut cells = fixed_cells(key, &facts);
+        cells.extend(
+            references.iter().map(|name| cell(key.references.get(*name).map(String::as_str))),
+        );
+        cells.push(as_text(&matched(key.matched.as_ref())));
         writer.write_record(cells).expect(INFALLIBLE);
     }
     String::from_utf8(writer.into_inner().expect(INFALLIBLE)).expect(INFALLIBLE)
@@ -71,15 +70,15 @@ pub(in crate::cli::keys) fn titles<'a>(
 }
 
 /// The cells of a key that come before its references.
-pub(in crate::cli::keys) fn fixed_cells(key: &Summary, facts: &[Fact]) -> Vec<String> {
-    let mut cells = vec![word(&key.id), format!("{TOKEN_PREFIX}{}", key.fencing_token)];
-    cells.extend(facts.iter().map(|(_, place)| cell(Some(place(key)))));
+pub(in crate::cli::keys) fn fixed_cells(key: &Key, facts: &[Fact]) -> Vec<String> {
+    let mut cells = vec![printable(&key.id), format!("{TOKEN_PREFIX}{}", key.fencing_token)];
+    cells.extend(facts.iter().map(|(_, cell)| cell(key)));
     cells.extend([String::new(), String::new()]);
     cells
 }
 
-pub(in crate::cli::keys) fn cell(fact: Option<&Value>) -> String {
-    fact.filter(|it| !it.is_null()).map_or_default(|it| as_text(&word(it)))
+pub(in crate::cli::keys) fn cell(fact: Option<&str>) -> String {
+    fact.map_or_default(|it| as_text(&printable(it)))
 }
 
 /// Keeps a spreadsheet from running or rounding a value that a client chose. In many locales, a

@@ -1,9 +1,9 @@
 //! Files with many keys, as people and spreadsheets write them.
 
 use oncegate_core::domain::FencingToken;
-use serde_json::json;
 
 use super::{Expected, Row, parse, write_csv_with_results};
+use crate::admin::{types::MatchedValues, verdict::tests::unknown};
 
 fn row(status: Option<u16>, body: &str) -> Row {
     Row { id: "abcd".into(), token: Some(FencingToken::new(7)), status, body: body.into() }
@@ -81,11 +81,10 @@ fn a_mistake_names_its_line() {
 
 #[test]
 fn a_spreadsheet_neither_runs_nor_rounds_a_cell() {
-    let request = json!({ "key": "=1+1;@a", "path": null });
-    let mut key =
-        json!({ "id": "abcd", "fencing_token": 7, "request": request, "request_id": "007" });
-    key["matched"] = json!({ "key": true, "references": [] });
-    let text = write_csv_with_results(&json!({ "keys": [key] }));
-    assert_eq!(text.lines().nth(1), Some("abcd,t7,,,,,,,'=1+1;'@a,'007,,,,,key"));
+    let mut key = unknown("abcd");
+    (key.request.key, key.request_id) = (Some("=1+1;@a".into()), "007".into());
+    key.matched = Some(MatchedValues { key: true, references: Vec::new(), counts: true });
+    let text = write_csv_with_results(&[&key]);
+    assert!(text.ends_with(",,,'=1+1;'@a,'007,,,,,key\n"), "{text}");
     assert_eq!(rows(&text, Expected::Ids), [row(None, "")]);
 }

@@ -9,9 +9,9 @@ use csv::{ErrorKind, Writer};
 use serde::Deserialize;
 
 use super::{Format, Omissions, Spool, Stopped};
-use crate::cli::keys::{
-    file::sheet::{self, FACTS},
-    summary::Summary,
+use crate::{
+    admin::types::Key,
+    cli::keys::file::sheet::{self, FACTS},
 };
 
 #[derive(Default)]
@@ -22,7 +22,7 @@ pub(in crate::cli::keys) struct Csv {
 }
 
 #[derive(Deserialize)]
-#[serde(from = "Summary")]
+#[serde(from = "Key")]
 pub(in crate::cli::keys) struct Cells {
     fixed: Vec<String>,
     references: Vec<(String, String)>,
@@ -69,10 +69,11 @@ impl Format for Csv {
     }
 }
 
-impl From<Summary> for Cells {
-    fn from(key: Summary) -> Self {
-        let references = key.references.as_object().into_iter().flatten();
-        let references = references.map(|(name, value)| (name.clone(), sheet::cell(Some(value))));
-        Self { fixed: sheet::fixed_cells(&key, &FACTS), references: references.collect() }
+impl From<Key> for Cells {
+    fn from(key: Key) -> Self {
+        let fixed = sheet::fixed_cells(&key, &FACTS);
+        let references = key.references.into_iter();
+        let references = references.map(|(name, value)| (name, sheet::cell(Some(&value))));
+        Self { fixed, references: references.collect() }
     }
 }

@@ -15,8 +15,8 @@ use serde::de::DeserializeOwned;
 
 use self::spool::{Spool, SpoolError};
 pub(super) use self::{csv::Csv, json::Json, table::Table};
-use super::{Failed, Output, pages::Pages, table::word};
-use crate::admin::ApiError;
+use super::{Failed, Output, pages::Pages};
+use crate::admin::{ApiError, verdict::words::printable};
 
 /// A way to print a list.
 pub(super) trait Format {
@@ -82,7 +82,7 @@ async fn write<F: Format>(
             format.add(key, out)?;
         }
         for id in &page.unreadable {
-            omissions.unreadable.push(&[word(id)])?;
+            omissions.unreadable.push(&[printable(id)])?;
         }
         omissions.next = page.next;
     }

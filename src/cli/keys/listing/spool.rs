@@ -49,7 +49,7 @@ fn nameless_file() -> io::Result<File> {
 // === impl Spool ===
 
 impl Spool {
-    /// No cell may have a control character. [`word`](crate::cli::keys::table::word) replaces them.
+    /// No cell may have a control character. [`printable`](crate::admin::verdict::words::printable) replaces them.
     pub(super) fn push(&mut self, cells: &[String]) -> Result<(), SpoolError> {
         let row = cells.join("\t");
         if self.latest.len() + row.len() >= MAX_MEMORY_BYTES {

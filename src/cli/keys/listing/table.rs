@@ -5,10 +5,12 @@ use std::io::Write;
 use serde::Deserialize;
 
 use super::{Format, Omissions, Spool, Stopped};
-use crate::cli::keys::{
-    columns::Columns,
-    summary::Summary,
-    table::{COLUMNS, NO_KEYS, cells, columns},
+use crate::{
+    admin::types::Key,
+    cli::keys::{
+        columns::Columns,
+        table::{COLUMNS, NO_KEYS, cells, columns},
+    },
 };
 
 pub(in crate::cli::keys) struct Table {
@@ -17,7 +19,7 @@ pub(in crate::cli::keys) struct Table {
 }
 
 #[derive(Deserialize)]
-#[serde(from = "Summary")]
+#[serde(from = "Key")]
 pub(in crate::cli::keys) struct Cells(Vec<String>);
 
 impl Default for Table {
@@ -47,8 +49,8 @@ impl Format for Table {
     }
 }
 
-impl From<Summary> for Cells {
-    fn from(key: Summary) -> Self {
+impl From<Key> for Cells {
+    fn from(key: Key) -> Self {
         Self(cells(&key, &COLUMNS))
     }
 }

@@ -57,7 +57,7 @@ pub struct Id {
 /// What makes the ids of a route's keys, now or before a change.
 #[derive(Clone, Copy, Debug)]
 pub struct IdRules<'a> {
-    namespace: &'a str,
+    pub namespace: &'a str,
     pub scope: &'a CallerRule,
     pub secret: Option<&'a Secret>,
 }
