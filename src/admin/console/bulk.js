@@ -15,7 +15,7 @@ import {
 } from "./fields.js";
 import { pointAt } from "./focus.js";
 import { openDialog } from "./history.js";
-import { admin, quoted, routesNamed, several } from "./words.js";
+import { admin, quoted, routesNamed, several, subjectOf } from "./words.js";
 
 const dialog = find("bulk");
 
@@ -26,13 +26,17 @@ const MAX_AT_ONCE = 5;
 function ofAll(keys, pick) {
   const byText = [...Map.groupBy(keys, ({ verdict }) => pick(verdict))];
   if (byText.length === 1) return byText[0][0];
-  return byText.map(([text, some]) => `On ${routesNamed([...new Set(some.map(({ route }) => route))])}: ${text}`).join(" ");
+  const routesOf = (some) => routesNamed([...new Set(some.map(({ route }) => route))]);
+  return byText.map(([text, some]) => `On ${routesOf(some)}: ${text}`).join(" ");
 }
+
+/** Like `These 3 payments`. */
+const these = (keys) => (keys.length === 1 ? `This ${subjectOf(keys)}` : `These ${several(keys.length, subjectOf(keys))}`);
 
 /** What differs between the two decisions. */
 const ACTIONS = {
   resolve: {
-    title: (count) => `These ${several(count, "payment")} ran`,
+    title: (keys) => `${these(keys)} ran`,
     button: (count) => `Store ${several(count, "response")}`,
     result: (count) => `Stored ${several(count, "response")}.`,
     doubt: "may be stored",
@@ -46,7 +50,7 @@ const ACTIONS = {
     file: "Each line of answers.txt is ID TOKEN: STATUS BODY, with the key's fencing token.",
   },
   release: {
-    title: (count) => `These ${several(count, "payment")} did not run`,
+    title: (keys) => `${these(keys)} did not run`,
     button: (count) => `Release ${several(count, "key")}`,
     result: (count) => `Released ${several(count, "key")}.`,
     doubt: "may be released",
@@ -54,7 +58,7 @@ const ACTIONS = {
     fields: (_status, keys) => [
       consequence(ofAll(keys, (it) => it.after_release.text), ofAll(keys, (it) => it.release.risk), true),
       beforeRelease(keys),
-      confirmation("I have checked at the API that none of these payments ran."),
+      confirmation(`I have checked at the API that none of these ${subjectOf(keys)}s ran.`),
     ],
     option: "--ids keys.txt",
     file: "Each line of keys.txt is ID TOKEN, with the key's fencing token.",
@@ -99,7 +103,7 @@ class Batch {
     this.form = element(
       "form",
       { submit: (event) => this.#run(event) },
-      element("h2", { id: "bulk-title" }, texts.title(keys.length)),
+      element("h2", { id: "bulk-title" }, texts.title(keys)),
       texts.fields(this.#status, keys),
       warningIfEarly(keys),
       fill(this.#list, this.#rows.map(({ item }) => item)),

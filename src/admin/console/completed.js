@@ -34,7 +34,10 @@ const FORMS = {
   "redirected-order": { ...ORDER, folded: "The redirect was no confirmation" },
   "accepted-order": { ...ORDER, folded: "The payment has failed since" },
   "paid-order": { title: ORDER.title },
-  event: { title: "This event was handled", checked: "I have checked that this event may be handled again. Its sender must deliver it again." },
+  event: {
+    title: "This event was handled",
+    checked: "I have checked that this event may be handled again. Its sender must deliver it again.",
+  },
 };
 
 /**

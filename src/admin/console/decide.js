@@ -8,7 +8,7 @@ import * as forms from "./forms.js";
 import { hasProbe } from "./gateway.js";
 import { referencesToCopy } from "./references.js";
 import { moment, now, span } from "./time.js";
-import { STATES, capital, found, nameOf } from "./words.js";
+import { STATES, capital, found, nameOf, subjectOf } from "./words.js";
 
 /**
  * What a person needs to find out whether the payment ran, and the two decisions. `action` opens the form
@@ -32,7 +32,8 @@ export function decision(key, action, end) {
       "aria-expanded": "false",
       click: () => choose(value),
     };
-    return element("button", properties, element("b", {}, title), end.following(({ verdict }) => withCode(verdict[answer].text)));
+    const effect = end.following(({ verdict }) => withCode(verdict[answer].text));
+    return element("button", properties, element("b", {}, title), effect);
   };
   const choices = element(
     "div.choices.for-decider",
@@ -43,7 +44,7 @@ export function decision(key, action, end) {
   // The form takes the focus, so it must be on the page first.
   if (action) queueMicrotask(() => choose(action));
   const note = element("p.note.for-viewer", {}, "You are a viewer. Only a decider can decide.");
-  const question = element("h3", {}, "Did the payment run?");
+  const question = element("h3", {}, `Did the ${subjectOf([key])} run?`);
   const parts = [question, evidence(key, end), note, choices, place];
   if (key.verdict.retry.code !== "resent") return parts;
   return element("details.for-decider", {}, element("summary", {}, "Decide anyway"), parts);
@@ -59,7 +60,7 @@ function evidence(key, end) {
   return element(
     "dl.evidence",
     {},
-    row("Search the API for", references || name || "the caller, the amount and the time"),
+    row("Search the API for", references || name || (key.event ? "the time" : "the caller, the amount and the time")),
     references && name && row("or the key", name),
     row("or the X-Request-Id", copied(id)),
     begun && row("Sent", moment(begun)),

@@ -1,7 +1,12 @@
 // The fields that all forms for decisions have.
 
 import { element, withCode } from "./dom.js";
-import { nameOf } from "./words.js";
+import { nameOf, subjectOf } from "./words.js";
+
+const PITFALLS =
+  "A stalled server of the API can still run a payment, so restart it or let it finish. " +
+  "Check that your search covers pending payments and all your providers. " +
+  "If a provider has a charge, don’t release the key, not even after a refund.";
 
 /** Who decides, for the audit log. Kept until the page is closed. */
 let actor = "";
@@ -11,7 +16,13 @@ export const field = (label, input, hint) =>
 
 /** Fields for the reason and the name, and a function that reads them for the API. */
 export function reasonAndName() {
-  const reason = element("input", { required: true, pattern: ".*\\S.*", title: "Write a reason.", maxlength: 900, autocomplete: "off" });
+  const reason = element("input", {
+    required: true,
+    pattern: ".*\\S.*",
+    title: "Write a reason.",
+    maxlength: 900,
+    autocomplete: "off",
+  });
   const name = element("input", { value: actor, maxlength: 200, autocomplete: "name" });
   const fields = element(
     "div.pair",
@@ -45,13 +56,7 @@ export const warnings = (keys) =>
 /** The ways in which the payment of one of the `keys` can run twice, although a search finds nothing. */
 export const beforeRelease = (keys) => [
   ...warnings(keys),
-  element(
-    "p.note",
-    {},
-    "A stalled server of the API can still run a payment, so restart it or let it finish. " +
-      "Check that your search covers pending payments and all your providers. " +
-      "If a provider has a charge, don’t release the key, not even after a refund.",
-  ),
+  subjectOf(keys) === "payment" && element("p.note", {}, PITFALLS),
 ];
 
 /** A box that must be ticked. */

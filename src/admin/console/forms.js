@@ -17,7 +17,7 @@ import {
 } from "./fields.js";
 import { pointAt, whileBusy } from "./focus.js";
 import { otherPayer } from "./payers.js";
-import { admin, capital, found, quoted } from "./words.js";
+import { admin, capital, found, quoted, subjectOf } from "./words.js";
 
 /**
  * What a form tells its sheet. It calls `done` with the key as it is then, `changed`, or `keepForm` if the form
@@ -92,7 +92,7 @@ export function release(key, end) {
     override,
     end.following((now) => beforeRelease([now])),
     confirmation(
-      "I have checked at the API that this payment did not run.",
+      `I have checked at the API that this ${subjectOf([key])} did not run.`,
       end.following((now) => element("small.found", {}, found(now))),
     ),
   );

@@ -63,6 +63,9 @@ export const cause = (code) => textsOf(code)?.[0] ?? code ?? "";
 
 export const causeInFull = (code) => textsOf(code)?.[1] ?? "";
 
+/** What ran or did not run under these keys. */
+export const subjectOf = (keys) => (keys.every(({ event }) => event) ? "event" : "payment");
+
 /** The key as its client wrote it. If the gateway doesn't store that, the beginning of the key id. */
 export const nameOf = ({ id, request }) => request.key ?? id.slice(0, 12);
 
