@@ -95,11 +95,12 @@ function answerOfApi(key, end) {
 const retriesOf = (key, before) => withCode((key.verdict?.retry ?? before.verdict.after_release).text);
 
 /**
- * What a decision or a question has changed, and the next key. `again` is set once another attempt has begun,
- * and offers a decision about that.
+ * What a decision or a question has changed, and the next key. `again` is set once the key has changed again,
+ * and offers a decision about its new attempt.
  */
 export function decided(key, { title, before, next, show, close, again }) {
-  const since = again && key.verdict && `Another attempt has begun since: ${key.verdict.paid.text}. `;
+  const news = key.verdict ? `Another attempt has begun since: ${key.verdict.paid.text}.` : NOW.absent;
+  const since = again && `${news} `;
   const goOn = () => {
     const waited = span((now() - Date.parse(next.since)) / 1000);
     const label = `Next: ${nameOf(next)}, unknown for ${waited}`;

@@ -22,6 +22,8 @@ const UNSEEN_DECISION = "This gateway can’t tell who settled it, but that hold
 
 const isSameAttempt = (one, other) => one.state === other.state && one.fencing_token === other.fencing_token;
 
+const versionOf = ({ state, fencing_token: token, verdict }) => `${state} ${token} ${verdict?.retry.text}`;
+
 const dialog = find("key");
 let current = null;
 let handlers = null;
@@ -61,6 +63,8 @@ class Sheet {
   #stored = null;
   /** Shows the key after another change, if a result has taken the place of the form. */
   #showChange = null;
+  /** Brings the result of a decision up to date. What a retry gets can change while the attempt stays. */
+  #followResult = null;
   /** The parts of the forms that follow the looked-at attempt. */
   #parts = [];
   #body = element("div");
@@ -92,8 +96,7 @@ class Sheet {
     openDialog(dialog, this.id);
     close.focus();
     if (!/^[0-9a-f]+$/i.test(this.id)) return this.#fail("The link has no key id. Search for the payment instead.");
-    // The ledger can come back, but a key that is absent or ambiguous needs another search.
-    while (current === this && (await this.#load(action))?.status >= 500) await pause();
+    while (current === this && (await this.#load(action)) === "later") await pause();
     while (current === this && this.#looked) {
       await pause();
       // The status line says why a gateway refuses to answer.
@@ -101,7 +104,7 @@ class Sheet {
     }
   }
 
-  /** Returns the gateway's refusal, if there is one. */
+  /** Returns `later` if another try can succeed. */
   async #load(action) {
     try {
       const key = await get(`keys/${this.id}`);
@@ -111,8 +114,10 @@ class Sheet {
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (this.#looked) return null;
-      this.#fail(`${capital(error.message)}.`);
-      return error;
+      // The ledger can come back, but a key that is absent or ambiguous needs another search.
+      const canRecover = error.status >= 500;
+      this.#fail(`${capital(error.message)}.${canRecover ? " This page keeps trying." : ""}`);
+      return canRecover ? "later" : null;
     }
   }
 
@@ -127,7 +132,8 @@ class Sheet {
     if (key.fencing_token !== this.#looked?.fencing_token) this.#unconfirmed = 0;
     [this.#looked, this.#stored, this.#parts, this.#wasRefused] = [key, key, [], false];
     this.#isDeciding = isDecidable(key);
-    this.#showChange = (now) => this.#look(now);
+    this.#showChange = (now) => (now.verdict ? this.#look(now) : this.#show(now));
+    this.#followResult = null;
     const end = {
       done: (after) => this.#done(after, "Decided."),
       settled: (after) => this.#done(after, "The key is settled."),
@@ -157,7 +163,7 @@ class Sheet {
     const needsPerson = looked.verdict.retry.code === "resent" && now.verdict?.retry.code !== "resent";
     if (this.#isDeciding && !isSameAttempt(now, looked)) await this.#changed(now);
     else if (this.#isDeciding && needsPerson && !hasDraft(dialog)) await this.#look(now);
-    else if (this.#showChange && now.verdict && !isSameAttempt(now, shown)) await this.#showChange(now);
+    else if (this.#showChange && !isSameAttempt(now, shown)) await this.#showChange(now);
     else await this.#show(now);
   }
 
@@ -177,9 +183,16 @@ class Sheet {
     const [before, next] = [this.#stored, handlers.next(after.id)];
     const options = { title, before, next, show, close: () => dialog.close() };
     fill(this.#decide, decided(after, options));
-    this.#showChange = (now) => {
-      update(this.#decide, decided(now, { ...options, again: () => this.#look(now) }));
-      return this.#show(now);
+    let hasChanged = false;
+    let said = versionOf(after);
+    this.#showChange = null;
+    this.#followResult = (now) => {
+      // A screen reader reads the result again after each change.
+      if (versionOf(now) === said) return;
+      said = versionOf(now);
+      hasChanged ||= !isSameAttempt(now, after);
+      const again = hasChanged ? () => this.#look(now) : null;
+      update(this.#decide, decided(now, { ...options, before: this.#stored, again }));
     };
     await this.#showResult(after);
   }
@@ -195,9 +208,12 @@ class Sheet {
     if (this.#decide.querySelector(".done")) return;
     const again = () => (isDecidable(now) ? this.#look(now) : dialog.close());
     const [isUnconfirmed, wasRefused] = [this.#unconfirmed > 0, this.#wasRefused];
-    const decision = whoDecided(events, before.fencing_token) || (isSettled && wasRefused && UNSEEN_DECISION);
-    fill(this.#decide, changes({ ...before, verdict: this.#stored.verdict }, now, again, { isUnconfirmed, wasRefused, decision }));
-    this.#showChange = (later) => this.#changed(later);
+    // The decision that stored the response of a completed key is older than this change.
+    const later = events.filter(({ event }) => before.state !== "completed" || event !== "resolved");
+    const winner = whoDecided(later, before.fencing_token) || (isSettled && wasRefused && UNSEEN_DECISION);
+    const seen = { ...before, verdict: this.#stored.verdict };
+    fill(this.#decide, changes(seen, now, again, { isUnconfirmed, wasRefused, decision: winner }));
+    this.#showChange = (next) => this.#changed(next);
     await this.#showResult(now);
   }
 
@@ -214,6 +230,7 @@ class Sheet {
     this.#shown = key;
     if (key.verdict) this.#stored = key;
     if (isSameAttempt(key, this.#looked) && isDecidable(key)) for (const follow of this.#parts) follow(key);
+    this.#followResult?.(key);
     this.#showHead(key);
     const past = await get(`keys/${this.id}/events`);
     update(this.#story, story(past, key.response?.replayable === true));
