@@ -92,8 +92,8 @@ function form(key, end, checked) {
   const attempt = `This releases attempt ${key.attempt}, with fencing token ${key.fencing_token}.`;
   return form.show(
     end.following(releaseConsequence),
-    otherPayer(key),
     end.following((now) => warnings([now])),
     confirmation(checked, element("small", {}, attempt)),
+    otherPayer(key),
   );
 }

@@ -82,12 +82,11 @@ export function release(key, end) {
   const careful = ({ release_held_back: now }) => {
     if (now?.reason !== held) fill(override, now && confirmation("Release the key despite this warning."));
     held = now?.reason;
-    return now && element("p.problem", {}, `Careful: ${now.detail}.`);
+    return now && element("p.problem.held-back", { role: "alert" }, `Careful: ${now.detail}.`);
   };
   form.answer = () => (held ? { confirm: held } : {});
   return form.show(
     end.following(releaseConsequence),
-    otherPayer(key),
     end.following(careful),
     override,
     end.following((now) => beforeRelease([now])),
@@ -95,6 +94,8 @@ export function release(key, end) {
       `I have checked at the API that this ${subjectOf([key])} did not run.`,
       end.following((now) => element("small.found", {}, found(now))),
     ),
+    // It comes late, so above the box it would push that off a small screen.
+    otherPayer(key),
   );
 }
 
@@ -160,14 +161,25 @@ export class Form {
       const isOpen = mayHaveHappened(error);
       if (!isOpen) this.end.refused();
       if ([...CHANGED, LEFT_STATE[state]].includes(error.code)) return void this.end.changed();
-      if (error.code === "release-held-back") await this.end.reread();
+      if (error.code === "release-held-back" && (await this.#showWarning())) return;
       // The key can be free here while other gateways still replay it. Only a repetition ends that.
       if (state === "completed" && isOpen) this.end.keepForm();
       const reason = error instanceof Refused ? `${capital(error.message)}.` : "The gateway does not respond.";
       // The text of that code says itself what is open.
       const needsDoubt = isOpen && error.code !== "decision-not-stored";
-      this.#problem.textContent = needsDoubt ? `${reason} The decision may or may not be stored.` : reason;
+      this.#problem.textContent = needsDoubt ? `${reason} This page can’t tell whether the decision is stored.` : reason;
       pointAt(this.#problem, this.button);
     }
+  }
+
+  /** Reads the key, so that the form gets the warning for which the gateway has refused it. Returns whether it has. */
+  async #showWarning() {
+    await this.end.reread().catch((error) => error instanceof Refused || reportError(error));
+    const warning = this.button.form?.querySelector(".held-back");
+    if (!warning) return false;
+    this.#problem.textContent = "The key was not released, because of a new warning above.";
+    // The box doesn't get the focus, because a second press of a key must not tick it.
+    pointAt(warning, this.button);
+    return true;
   }
 }

@@ -35,7 +35,7 @@ const CAUSES = {
     "The connection to the API broke",
     "The connection to the API broke, or its response was invalid.",
   ],
-  "timed-out": ["The API took too long", "The API did not respond in time."],
+  "timed-out": ["The API took too long", "The gateway stopped waiting for the API’s response."],
   "in-use": [
     "An earlier copy still runs",
     "The API responded that an earlier copy of the request is still running.",
