@@ -41,7 +41,9 @@ export class Row {
     this.key = key;
     this.#action = action;
     this.#changed = changed;
-    this.#state = element("span.result", {}, key.release_held_back ? capital(key.release_held_back.detail) : cause(key.cause));
+    const held = action === "release" && key.release_held_back;
+    const state = held ? `Careful: ${held.detail}.` : cause(key.cause);
+    this.#state = element("span.result", { "data-held": Boolean(held) }, state);
     const name = nameOf(key);
     this.#body = element("textarea", {
       rows: 1,
@@ -155,6 +157,7 @@ export class Row {
   #show(outcome, text) {
     this.outcome = outcome;
     this.item.dataset.mood = MOODS[outcome];
+    this.#state.removeAttribute("data-held");
     write(this.#state, text);
     this.#changed(this);
   }
