@@ -63,7 +63,10 @@ async fn a_refused_webhook_is_in_the_report() {
     let code = gateway.ask(&webhooks::unsigned()).await.code();
     counts_are(&gateway, "charges", 0, 1).await;
     let text = printed(&gateway).await;
-    assert!(text.contains("No request has succeeded in 7 days, and 1 failed."), "{text}");
+    assert!(
+        text.contains("0 of 1 request got a 2xx or 3xx today. None has succeeded on charges."),
+        "{text}"
+    );
     assert!(text.contains(&format!("charges  1        {code}\n")), "{text}");
 }
 
@@ -76,13 +79,15 @@ async fn the_report_begins_with_what_has_happened() {
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address)).await;
     twice(&gateway, &post("paid")).await;
     let text = printed(&gateway).await;
-    let start = "1 duplicate stopped in 7 days\n\
-        No payment with a lost response is waiting for your decision. 1 of 1 request got";
-    assert!(text.starts_with(start), "{text}");
+    let start = "No payment with a lost response is waiting for your decision. 1 of 1 request got";
+    assert!(text.starts_with(start) && text.contains("\n1 duplicate stopped in 7 days."), "{text}");
 
     gateway.ask(&post("lost").header("X-Lose", "1")).await;
     let text = printed(&gateway).await;
-    assert!(text.starts_with("1 payment may have run") && !text.contains("No payment"), "{text}");
+    assert!(
+        text.starts_with("Money at risk: 1 payment may have run") && !text.contains("No payment"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -92,7 +97,7 @@ async fn requests_without_keys_are_not_called_duplicates() {
     let (gateway, _home) = Gateway::start(&config).await;
     twice(&gateway, &post("").without("Idempotency-Key")).await;
     let text = printed(&gateway).await;
-    assert!(text.starts_with("1 equal request held back in 7 days"), "{text}");
+    assert!(text.contains("\n1 equal request held back in 7 days"), "{text}");
     assert!(!text.contains("duplicate"), "{text}");
 }
 
@@ -101,7 +106,7 @@ async fn a_full_list_of_orders_is_not_complete_even_after_their_release() {
     let upstream = shop();
     let (gateway, _home) = Gateway::start(&carts(&upstream, ORDER)).await;
     twice(&gateway, &answered("0", "400")).await;
-    assert!(printed(&gateway).await.starts_with("1 order is blocked"));
+    assert!(printed(&gateway).await.starts_with("An order is blocked"));
     for cart in 1..12 {
         twice(&gateway, &answered(&cart.to_string(), "400")).await;
     }

@@ -69,8 +69,16 @@ async fn only_one_success_on_each_route_and_nothing_else_gets_the_calm_note() {
     let (gateway, _home) = Gateway::start(&config).await;
     // Each order has a charge and a refund, and then these requests.
     for (order, more, words) in [
-        ("a", &[][..], "note: order a got one success on each of these routes: charges, refunds."),
-        ("b", &[("charges", "declined")], "note: order b got one success on each"),
+        (
+            "a",
+            &[][..],
+            "note: The payments with order a got one success on each of these routes: charges, refunds.",
+        ),
+        (
+            "b",
+            &[("charges", "declined")],
+            "note: The payments with order b got one success on each",
+        ),
         (
             "c",
             &[("charges", "again")],
@@ -94,6 +102,9 @@ async fn only_one_success_on_each_route_and_nothing_else_gets_the_calm_note() {
 
         assert!(said.contains(words) && said.contains("at the API before a refund"), "{said}");
         let is_calm = words.starts_with("note");
-        assert_eq!((said.contains("note:"), said.contains("warning:")), (is_calm, !is_calm));
+        assert_eq!(
+            (said.contains("note: The payments"), said.contains("warning:")),
+            (is_calm, !is_calm)
+        );
     }
 }

@@ -43,7 +43,7 @@ async fn an_order_that_was_paid_under_two_keys_is_found_and_named_as_such() {
     assert!(none.code == 3 && none.error.starts_with("Not found."), "{none:?}");
     let found = keys(&gateway, &["find", "other"], "").await;
     for (told, has_hint) in [(&none.error, true), (&found.error, false)] {
-        assert!(told.contains("keys that have expired or were released"), "{told}");
+        assert!(told.contains("keys that have expired, or were released"), "{told}");
         assert_eq!(told.contains("`oncegate keys lookup`"), has_hint, "{told}");
     }
     assert_eq!(keys(&gateway, &["find", &"a".repeat(1025)], "").await.code, 2);

@@ -118,7 +118,7 @@ async fn only_the_order_and_the_key_count_on_a_route_that_has_an_order() {
     shop.pay("c", json!({ "customer": 17 })).await;
     let told = keys(&shop.gateway, &["find", "17"], "").await;
     assert!(
-        told.code == 0 && told.error.contains("for 3 of the matches, the text is not the order")
+        told.code == 0 && told.error.contains("For 3 of the matches, the text is not the order")
     );
     assert_eq!(shop.warnings("17").await, [""; 0]);
 

@@ -10,7 +10,7 @@ use crate::{
 };
 
 const CALLER: &str = "store_key: always, references: { order: /order, caller: scope }";
-const SEVERAL: &str = "warning: several callers have order 17";
+const SEVERAL: &str = "warning: Several callers have order 17";
 const WITHOUT_CALLER: &str = "so they can also belong to different callers";
 
 fn order(key: &str, api_key: &str, order: u32) -> Request {

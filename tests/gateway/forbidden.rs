@@ -77,7 +77,7 @@ async fn the_report_counts_a_replayed_403_as_blocked_and_an_operator_can_release
     assert_eq!(report(&gateway).await["held_back_sums"]["charges"]["blocked"], 1);
     let id = gateway.look_up("forbidden").await["id"].as_str().unwrap().to_owned();
     let text = printed(&gateway).await;
-    assert!(text.contains("1 blocked request") && text.contains(&id), "{text}");
+    assert!(text.contains("1 request blocked by a stored error") && text.contains(&id), "{text}");
 
     let released = gateway.keys(&format!("release --completed --yes {id} --reason unpaid")).await;
     assert_eq!(released.0, 0, "{released:?}");

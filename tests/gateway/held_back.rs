@@ -85,12 +85,17 @@ async fn stored_errors_and_reused_orders_are_blocked_and_other_replays_are_not()
         let stored =
             |it: &Value| json!([it["cause"], it["key"]["response"]["status"], it["order"]]);
         let stored: Vec<_> = keys.iter().map(stored).collect();
-        assert!(stored[..2].contains(&json!(["key-reused", 201, true])), "{stored:?}");
-        assert!(stored[..2].contains(&json!(["400", 400, true])), "{stored:?}");
-        assert_eq!(stored[2..], [json!(["500", 500, false])]);
+        let paid = json!(["key-reused", 201, true]);
+        assert_eq!(stored, [json!(["400", 400, true]), json!(["500", 500, false]), paid]);
     }
     let text = printed(&gateway).await;
-    for part in ["4 blocked requests", "carts    2          yes      400\n", "at the provider"] {
+    for part in [
+        "3 requests blocked",
+        "1 second request for an order",
+        "A double payment was stopped.",
+        "carts    2          yes          400\n",
+        "at the provider",
+    ] {
         assert!(text.contains(part), "{text}");
     }
 }
@@ -107,11 +112,11 @@ async fn the_report_begins_with_the_stored_5xx_and_calls_only_successes_duplicat
     let (text, report) = (printed(&gateway).await, report(&gateway).await);
 
     let starts = [
-        "1 payment may have run",
-        "2 more payments got a 5xx that was stored today or yesterday",
+        "Money at risk: 1 payment may have run",
+        "2 payments got a 5xx today or yesterday",
         "1 duplicate stopped",
         "2 retries refused",
-        "2 blocked requests",
+        "2 requests blocked",
     ];
     let mut lines = text.lines();
     assert!(starts.iter().all(|start| lines.next().unwrap().starts_with(start)), "{text}");
@@ -144,7 +149,7 @@ async fn a_5xx_of_yesterday_is_still_in_the_headline() {
 
         let text = printed(&home.start(&config).await).await;
 
-        assert_eq!(text.starts_with("1 payment got a 5xx that was stored"), is_shown, "{text}");
+        assert_eq!(text.starts_with("1 payment got a 5xx today or yesterday"), is_shown, "{text}");
     }
 }
 

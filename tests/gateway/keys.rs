@@ -307,7 +307,7 @@ async fn many_keys_are_decided_at_once_and_no_others() {
     let resolved = keys(&gateway, &words, "").await;
     let words = ["release", "--ids", &released, "--reason", "r", "--yes"];
     let no = at_a_terminal(&gateway, &words[..5], "n\n").await;
-    assert!(no.contains("may still be working on some of them for "), "{no}");
+    assert!(no.contains("may still be working on it for "), "{no}");
     let released = keys(&gateway, &words, "").await;
 
     assert_eq!((resolved.code, &*resolved.text), (0, "resolved 2 of 2 keys\n"), "{resolved:?}");

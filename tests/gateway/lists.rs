@@ -5,13 +5,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use oncegate_testing::{Home, Script, Step, Upstream, answer};
 use serde_json::{Value, json};
 
-use crate::keys::{CommandOutput, command};
+use crate::{
+    fake_admin,
+    keys::{CommandOutput, command},
+};
 
 const FORMATS: [&[&str]; 3] = [&[], &["--csv"], &["--json"]];
 
 fn key(number: usize, references: &Value) -> Value {
-    let id = format!("{number:016x}");
-    json!({ "id": id, "state": "unknown", "fencing_token": 7, "references": references })
+    let mut key = fake_admin::key(&format!("{number:016x}"), "unknown");
+    key["references"] = references.clone();
+    key
 }
 
 fn page(keys: &[Value], unreadable: &[&str], next: Option<&str>) -> Script {
@@ -46,14 +50,14 @@ async fn the_pages_of_a_list_are_printed_as_one() {
     let csv = list(&api, &["--limit=2", "--csv"], &[]).await;
     let json = list(&api, &["--limit=2", "--json"], &[]).await;
 
-    let rows = "STATE    REFERENCES       ID\n\
-                unknown  order=ä,1        0000000000000001\n\
-                unknown  cart=a\u{fffd}long\u{fffd}one  0000000000000002\n";
+    let rows = "STATE    ROUTE  ATTEMPT  AGE  GATEWAY  REFERENCES       ID\n\
+                unknown  r      1        0s   g        order=ä,1        0000000000000001\n\
+                unknown  r      1        0s   g        cart=a\u{fffd}long\u{fffd}one  0000000000000002\n";
     assert_eq!((table.code, table.text), (0, format!("{rows}{omissions}")));
     let rows = "id,fencing_token,state,route,since,cause,method,path,key,request_id,probe,status,body,\
                 ref.cart,ref.order\n\
-                0000000000000001,t7,unknown,,,,,,,,,,,,\"ä,1\"\n\
-                0000000000000002,t7,unknown,,,,,,,,,,,a\u{fffd}long\u{fffd}one,\n";
+                0000000000000001,t7,unknown,r,s,,,,,q,,,,,\"ä,1\"\n\
+                0000000000000002,t7,unknown,r,s,,,,,q,,,,a\u{fffd}long\u{fffd}one,\n";
     assert_eq!((csv.code, &*csv.text, &*csv.error), (0, rows, omissions));
     let whole = json!({ "keys": keys, "unreadable": ["aa", "bb"], "next": "three" });
     assert_eq!((json.code, json.text), (0, format!("{whole:#}\n")));
@@ -148,7 +152,7 @@ async fn a_list_that_outgrows_its_memory_is_the_same_with_and_without_a_temporar
     let with_file = list(&api, &words, &[("TMPDIR", folder)]).await;
     let in_memory = list(&api, &words, &[("TMPDIR", &format!("{folder}/missing"))]).await;
 
-    let row = |number| format!("{number:016x},t7,unknown,,,,,,,,,,,{note}");
+    let row = |number| format!("{number:016x},t7,unknown,r,s,,,,,q,,,,{note}");
     assert!(with_file.text.lines().skip(1).eq((0..2000).map(row)));
     assert_eq!((with_file.code, &*with_file.error), (0, ""));
     assert_eq!(std::fs::read_dir(folder).unwrap().count(), 0);

@@ -30,6 +30,7 @@ mod expect_continue;
 mod expect_lenient;
 mod failed_payments;
 mod failing_server;
+mod fake_admin;
 mod find;
 mod find_amounts;
 mod find_callers;

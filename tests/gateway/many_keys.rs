@@ -3,9 +3,15 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use oncegate_testing::{Home, Received, Script, Step, Upstream, answer, post};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::keys::{CommandOutput, command, keys, left_unknown, start};
+use crate::{
+    fake_admin,
+    keys::{CommandOutput, command, keys, left_unknown, start},
+};
+
+/// For a list of 40 keys, a command reads each key and the status.
+const READS: usize = 41;
 
 /// Writes a file for a command, and returns its name.
 fn file(home: &Home, lines: &[String]) -> String {
@@ -23,9 +29,11 @@ fn admin_api(
         if received.method == "POST" {
             return decide(received);
         }
-        let id = received.target.rsplit('/').next();
-        let key = json!({ "id": id, "state": state, "fencing_token": 7 });
-        answer("200 OK", "", key.to_string())
+        let body = match received.target.rsplit('/').next().unwrap() {
+            "status" => fake_admin::status(),
+            id => fake_admin::key(id, state),
+        };
+        answer("200 OK", "", body.to_string())
     })
 }
 
@@ -41,8 +49,8 @@ async fn up_to_32_decisions_do_not_wait_for_each_other() {
     let ids: Vec<_> = (0..40).map(|number| format!("{number:064x}")).collect();
     let api = admin_api("unknown", |_| [vec![Step::Wait], answer("200 OK", "", "{}")].concat());
     let decided = async {
-        api.received(40 + 32).await;
-        assert_eq!(api.count(), 40 + 32);
+        api.received(READS + 32).await;
+        assert_eq!(api.count(), READS + 32);
         for _ in &ids {
             api.go();
         }
@@ -51,7 +59,7 @@ async fn up_to_32_decisions_do_not_wait_for_each_other() {
     let (released, ()) = tokio::join!(release(&api, &ids), decided);
 
     assert_eq!((released.code, &*released.text), (0, "released 40 of 40 keys\n"), "{released:?}");
-    assert_eq!(api.count(), 40 + 40);
+    assert_eq!(api.count(), READS + 40);
 }
 
 #[tokio::test]
@@ -68,7 +76,7 @@ async fn a_decision_that_fails_stops_no_other() {
     assert_eq!(released.code, 1);
     assert!(released.error.contains("released 39 of 40 keys\n"), "{released:?}");
     assert!(released.error.contains(" 7 # could not reach 127.0.0.1:"), "{released:?}");
-    assert_eq!(api.count(), 40 + 40);
+    assert_eq!(api.count(), READS + 40);
 }
 
 #[tokio::test]
@@ -110,7 +118,7 @@ async fn a_key_that_is_in_progress_in_the_preview_is_never_decided() {
 
     assert_eq!(released.code, 1);
     assert!(released.error.contains("(key-in-progress)"), "{released:?}");
-    assert_eq!(api.count(), 1);
+    assert_eq!(api.count(), 2, "it reads the key and the status");
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use oncegate_testing::{Config, Gateway, Upstream, answer, post};
 
 use crate::webhooks;
 
-const REFUSED: &str = "Each retry gets 409 `not-replayable`";
+const REFUSED: &str = "Retries get 409 `not-replayable`";
 
 async fn only_id(gateway: &Gateway) -> String {
     gateway.ask_api("/api/v1/keys").await["keys"][0]["id"].as_str().unwrap().to_owned()
@@ -26,19 +26,23 @@ async fn a_response_that_is_too_large_or_erased_is_never_called_replayed() {
             let (gateway, _home) = Gateway::start(&config).await;
             gateway.ask(&post("k")).await;
             let id = only_id(&gateway).await;
+            let replayed = format!("Retries get {} until", &status[..3]);
             if !is_large {
                 let text = printed(&gateway, &format!("show {id}")).await;
-                assert_eq!(text.contains("gets this response"), can_be_released, "{text}");
+                assert!(text.contains(&replayed), "{text}");
                 assert!(!text.contains(REFUSED), "{text}");
                 let text = printed(&gateway, &format!("erase {id} --reason asked --yes")).await;
-                assert!(text.contains("is erased: retries get 409 until"), "{text}");
+                assert!(
+                    text.contains("is erased: retries get 409 `not-replayable` until"),
+                    "{text}"
+                );
             }
 
             let text = printed(&gateway, &format!("show {id}")).await;
 
             assert_eq!(gateway.ask(&post("k")).await.code(), "not-replayable");
             assert_eq!(upstream.count(), 1);
-            assert!(text.contains(REFUSED) && !text.contains("gets this response"), "{text}");
+            assert!(text.contains(REFUSED) && !text.contains(&replayed), "{text}");
             assert_eq!(text.contains("release --completed"), can_be_released, "{text}");
         }
     }
@@ -56,6 +60,6 @@ async fn a_handled_event_without_its_body_is_said_to_keep_its_status() {
 
     let again = gateway.ask(&event).await;
     assert_eq!((again.status, again.body.len(), handler.count()), (201, 0, 1));
-    assert!(erased.contains("retries get 201 without a body until"), "{erased}");
-    assert!(shown.contains("Each retry gets this status, without the body"), "{shown}");
+    assert!(erased.contains("deliveries get 201 without a body until"), "{erased}");
+    assert!(shown.contains("Deliveries get 201 without a body"), "{shown}");
 }

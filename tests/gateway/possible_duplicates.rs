@@ -82,6 +82,6 @@ async fn a_watched_route_counts_them_apart_from_the_duplicates_that_it_would_sto
     gateway.ask(&post("k")).await;
     counted(&gateway, &[("requests", 3), ("duplicates", 1)]).await;
     metric_is(&gateway, 1.0).await;
-    assert!(report(&gateway, 1).await.starts_with("1 duplicate would have been stopped"));
+    assert!(report(&gateway, 1).await.contains("\n1 duplicate would have been stopped"));
     assert_eq!(upstream.count(), 3);
 }

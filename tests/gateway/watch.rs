@@ -61,7 +61,7 @@ async fn duplicates_run_and_are_counted() {
     let report = run(&["report", "--admin", &format!("http://{}", gateway.admin)]).await;
 
     let text = String::from_utf8(report.stdout).unwrap();
-    assert!(text.contains("\n2 duplicates would have been stopped in 7 days\n"), "{text}");
+    assert!(text.contains("\n2 duplicates would have been stopped in 7 days."), "{text}");
 }
 
 #[tokio::test]

@@ -201,8 +201,8 @@ async fn a_watched_key_shows_what_the_api_returned_and_that_a_retry_runs_again()
         let events = gateway.ask_api(&format!("/api/v1/keys/{id}/events")).await["events"].take();
 
         assert!(shown.contains(&format!("API returned   {words}\n")), "{shown}");
-        assert!(shown.contains("A retry runs again"), "{shown}");
-        assert!(!shown.contains("too large") && !shown.contains("Each retry gets"), "{shown}");
+        assert!(shown.contains("Each retry reaches the API"), "{shown}");
+        assert!(!shown.contains("too large") && !shown.contains("Retries get"), "{shown}");
         assert!(
             listed.contains("IN SHADOW MODE") && listed.contains(&format!("  {words}  ")),
             "{listed}"
@@ -227,7 +227,7 @@ async fn an_erasure_never_makes_a_watched_key_look_blocked() {
 
     let (code, said) = gateway.keys(&format!("erase {id} --reason r --yes")).await;
 
-    assert!(code == 0 && said.contains("a retry runs again"), "{said}");
+    assert!(code == 0 && said.contains("each retry reaches the API"), "{said}");
     assert_eq!(stored_keys(&gateway, 1).await[0]["watched"], json!({ "returned": "201" }));
     assert_eq!((gateway.ask(&post("k")).await.status, api.count()), (201, 2));
     counted(&gateway, &[("duplicates", 1), ("refused_retries", 0)]).await;

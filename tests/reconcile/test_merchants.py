@@ -106,7 +106,7 @@ class Merchants(WithGateway):
             said = self.keys("find", number).stderr
             count = sum(own == number for _, own in twice)
             self.assertEqual(re.findall(r"PAID (\d+) TIMES", said), ["2"] * count, said)
-            self.assertIn(f"several callers have order {number}", said)
+            self.assertIn(f"Several callers have order {number}", said)
         for absent in ("1999", "4711", "5000"):
             found = self.keys("find", absent)
             self.assertEqual((found.returncode, found.stdout), (3, ""), found.stderr)

@@ -5,7 +5,7 @@ use clap::Args;
 use super::{Failed, Output, arguments::ApiArguments, client, held_back, table};
 use crate::admin::{
     ApiError,
-    types::{self, ByRoute, Notice, Status, Topic, WatchedCounts},
+    types::{self, ByRoute, Mood, Notice, Status, Topic, WatchedCounts},
     verdict::{
         self, Evidence,
         words::{grouped, printable, several},
@@ -97,7 +97,10 @@ pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Outp
         has_no_failed_order: false,
     });
     let of_status = status.as_ref().map_or_default(verdict::of_status);
-    let headlines = of_status.iter().chain(&notices.headlines).map(|it| headline(it, &report));
+    // Without colours, it would read like good news about the warning above it.
+    let has_warning = notices.headlines.iter().any(|notice| notice.mood == Mood::Warn);
+    let headlines = notices.headlines.iter().filter(|it| it.topic != Topic::Calm || !has_warning);
+    let headlines = of_status.iter().chain(headlines).map(|notice| headline(notice, &report));
     let counts = notices.counts.iter().filter_map(|notice| count(notice, report.days));
     let tables = [watched(&report), held_back::tables(&report, &notices.tables)];
     let findings = FINDINGS.map(|finding| section(finding, &report));

@@ -34,8 +34,7 @@ async fn the_status_names_the_routes_and_counts_the_unknown_keys() {
 
     assert_eq!((&status["ready"], &status["trouble"]), (&json!(true), &Value::Null));
     assert_eq!((&status["gateway"], &status["unknown_keys"]), (&json!("gateway-1"), &json!(1)));
-    let route =
-        json!({ "name": "charges", "protected": true, "scope": ["x-api-key"], "probe": false });
+    let route = json!({ "name": "charges", "protected": true, "scope": ["x-api-key"], "probe": false, "blind_attempts": 1 });
     assert_eq!(status["routes"], json!([route]));
 }
 

@@ -55,7 +55,7 @@ async fn a_search_lists_each_match_once_and_counts_the_keys_without_a_name() {
     assert_eq!(ids, [id(2), id(1)]);
     let wanted = json!({
         "complete": true, "seen": 2, "unseen": [], "paid": 0, "redirected": 0, "near": [], "more_near": false,
-        "apart": [], "more_apart": false, "several_callers": [],
+        "apart": [], "more_apart": false, "several_callers": [], "was_unprotected": [],
         "groups": [{
             "reference": null, "value": "\"order-1\"", "ids": [id(1), id(2)],
             "caller": null, "without_caller": 2,

@@ -17,7 +17,7 @@ async fn keys_are_listed_shown_and_found_by_their_name() {
     harness.left_unknown(1).await;
     let _hold = harness.executing(2, Takeover::Never).await;
 
-    let listed = harness.get("/api/v1/keys?state=unknown&route=charges&limit=5").await;
+    let listed = harness.get("/api/v1/keys?state=unknown&route=charges&limit=5&explain=true").await;
     assert_eq!(listed.status, 200);
     assert_eq!(listed.headers["cache-control"], "no-store");
     assert_eq!(listed.body["keys"].as_array().unwrap().len(), 1);

@@ -26,7 +26,8 @@ pub(in crate::cli::keys) const FACTS: [Fact; 9] = [
     ("probe", |key| cell(key.probe.as_ref().map(|probe| probe.result.code()))),
 ];
 
-const RESULT: Fact = ("result", |key| key.status().map_or_default(|status| status.to_string()));
+const RESULT: Fact =
+    ("result", |key| cell(key.status().map(|status| status.to_string()).as_deref()));
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Column {
