@@ -2,6 +2,7 @@
 
 mod dependencies;
 mod imports;
+mod sentences;
 mod tokens;
 
 use std::{
