@@ -61,12 +61,13 @@ function matchedIn({ matched }) {
  * The table around the rows in `body`.
  * @param {HTMLElement} body
  * @param {string} label
+ * @param {HTMLElement} [caption]
  * @returns {HTMLElement}
  */
-export function tableOf(body, label) {
+export function tableOf(body, label, caption) {
   const titles = TITLES.map((title) => element("th", { scope: "col" }, title));
   const head = element("thead", {}, element("tr", {}, titles));
-  return element("table.payments", { "aria-label": label }, head, body);
+  return element("table.payments", { "aria-label": label }, caption, head, body);
 }
 
 /**
@@ -78,8 +79,8 @@ export function tableOf(body, label) {
 export function showRows(body, keys, open, hasPaths = false) {
   list(body, keys, {
     id: (/** @type {Key} */ key) => key.id,
-    version: (/** @type {Key} */ key) =>
-      [key.state, key.since, key.waiters, key.awaits_retry_until, key.verdict.retry.text, hasPaths, JSON.stringify(key.matched)].join(),
+    version: (/** @type {Key} */ { state, since, waiters, awaits_retry_until: until, verdict, matched }) =>
+      JSON.stringify([state, since, waiters, until, verdict.paid, verdict.retry, matched, hasPaths]),
     create: (/** @type {Key} */ key) => row(key, open, hasPaths),
   });
 }
@@ -108,11 +109,18 @@ function row(key, open, hasPath) {
   );
 }
 
+/**
+ * A refusal must not look harmless if the gateway says that its key may have paid.
+ * @param {number} status
+ * @param {Key["verdict"]} verdict
+ */
+const lookOf = (status, { paid }) => (paid.code === "maybe" ? "failed" : LOOKS[Math.floor(status / 100)]);
+
 /** @param {Key} key */
 function result(key) {
   const { state, since, waiters, response, verdict } = key;
   const [ownLook, name] = badgeOf(key);
-  const look = response && !key.watched ? { "data-state": LOOKS[Math.floor(response.status / 100)] } : ownLook;
+  const look = response && !key.watched ? { "data-state": lookOf(response.status, verdict) } : ownLook;
   const cell = (/** @type {unknown} */ badge, /** @type {unknown[]} */ ...note) => [
     element("span.badge", look, badge),
     element("span.note", {}, " ", note),
