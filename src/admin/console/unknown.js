@@ -247,7 +247,7 @@ function row(key) {
       cause(key.cause),
       element("small", {}, key.cause, attempt > 1 && `, attempt ${attempt}`),
       // The headline says that retries are refused.
-      !["refused", "probed"].includes(verdict.retry.code) && element("small", {}, withCode(verdict.retry.text)),
+      !["refused", "probed"].includes(verdict.retry.code) && element("small.retry", {}, withCode(verdict.retry.text)),
     ),
     element(
       "div.finding",
@@ -269,5 +269,5 @@ function row(key) {
 /** What the API answered when the gateway asked it. */
 function finding({ probe, route }) {
   if (probe) return capital(probe.detail);
-  return element("span.note", {}, hasProbe(route) ? "Asking the API…" : "Look it up at the API");
+  return element("span.note", {}, hasProbe(route) ? "Asking the API…" : "No probe on this route");
 }
