@@ -53,7 +53,7 @@ test("an operator sees a blocked order, looks it up and releases it, and the buy
   await page.getByRole("heading", { name: "An order is blocked" }).waitFor();
   assert.equal(await page.getByText("No payment with a lost response is waiting for your decision").count(), 0);
   const counts = await page.locator("#counts p:first-child").allTextContents();
-  assert.deepEqual(counts.slice(0, 2), ["1 duplicate stopped", "2 requests blocked by a stored error or a reused order"]);
+  assert.deepEqual(counts.slice(0, 2), ["1 duplicate stopped", "2 requests blocked by a stored error"]);
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows, ["400\tyes\t2", "302 /thanks/…/…\tno\t1"]);
   await page.locator("#held-back").getByText("The API sent 2 responses to store.").waitFor();
@@ -91,7 +91,7 @@ test("by the runbook, an operator frees the 280 unpaid ones of 300 blocked order
     gateway.keys("release --completed --ids - --reason unpaid --yes", lines.join("\n"));
 
   await page.getByRole("heading", { name: /^At least \d+ orders are blocked$/ }).waitFor();
-  await page.getByText("This covers the last 7 days").waitFor();
+  await page.getByText("This covers the orders that blocked a request in 7 days").waitFor();
   assert.deepEqual(scans, []);
   await count();
   await page.getByText("300 orders had a stored 4xx or 5xx").waitFor();
@@ -102,7 +102,7 @@ test("by the runbook, an operator frees the 280 unpaid ones of 300 blocked order
   const isCharged = (/** @type {string} */ row) => charged.has(row.split(",")[header.split(",").indexOf("ref.order")]);
   const released = await release([header, ...rows.filter((row) => !isCharged(row))]);
   assert.equal(released.stdout, "released 280 of 280 keys\n");
-  assert.match(released.stderr, /an order's 4xx can follow a charge/);
+  assert.match(released.stderr, /An order's 4xx can follow a charge/);
   await count();
   await page.getByText("20 orders had a stored 4xx or 5xx").waitFor();
   assert.equal(await page.getByText("No payment with a lost response is waiting for your decision").count(), 0);
@@ -137,7 +137,7 @@ test("shadow mode shows what the shop responded, on a phone too, and proposes no
 
   await page.getByRole("rowheader", { name: "400, then 302 /thanks/…/…" }).waitFor();
   const text = await page.locator("#held-back").innerText();
-  assert.match(text, /Only the shop’s code can tell/);
+  assert.match(text, /Only the shop's code can tell/);
   assert.doesNotMatch(text, /release/);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 });

@@ -39,7 +39,7 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   assert.deepEqual(await page.locator("#rows .result").allTextContents(), ["500 failure, but it may have run"]);
   await page.getByRole("searchbox").fill("A-1");
   await page.getByRole("searchbox").press("Enter");
-  await page.getByText("and 1 more got a 5xx or no result. The order may be paid twice.").waitFor();
+  await page.getByText(/^1 of 2 payments with order A-1 got a 5xx.* it may be paid twice/).waitFor();
   assert.deepEqual(await findings(page), []);
 
   for (const status of [502, 409]) assert.equal((await pay("A-2", "502")).status, status);
@@ -50,7 +50,7 @@ test("stored 5xx are in the headline, and only a replayed success is a stopped d
   assert.deepEqual(counts.slice(0, 3), [
     "1 duplicate stopped",
     "2 retries refused after a lost response or a decline",
-    "1 request blocked by a stored error or a reused order",
+    "1 request blocked by a stored error",
   ]);
   assert.equal(upstream.count(), 4);
 });
@@ -59,19 +59,21 @@ test("money at risk comes before the stored 5xx, and the unknown keys don’t pa
   const { gateway, pay } = await start();
   await pay("A-1", "502");
   const page = await open(gateway);
-  const listTitle = page.getByRole("heading", { name: "Unknown payments that need your decision" });
+  const listTitle = page.getByRole("heading", { name: "Keys with an unknown outcome" });
   await page.getByRole("heading", { name: "Money at risk" }).waitFor();
+  await page.locator("#unknown li").waitFor();
   assert.equal(await listTitle.count(), 0);
 
   await pay("A-2", "500");
   await page.reload();
 
   await page.getByRole("heading", { name: "1 unknown payment and 1 with a 5xx" }).waitFor();
+  await page.locator("#unknown li").waitFor();
   const titles = await page.locator("#decisions").getByRole("heading").allInnerTexts();
   assert.deepEqual(titles, [
     "Money at risk: 1 unknown payment and 1 with a 5xx may have run",
     "1 payment has a stored 5xx",
-    "Unknown payments that need your decision",
+    "Keys with an unknown outcome",
   ]);
   const text = await page.locator(".verdict[data-mood=warn] p").innerText();
   assert.match(text, /^[^.]*before you release its key[^.]*expires[^.]*\.$/);
@@ -84,38 +86,27 @@ test("no text says that retries get a response whose body is not stored", async 
   const page = await open(gateway);
 
   await page.locator("#blocked").getByText("Retries get 409 not-replayable").waitFor();
-  await page.locator("#rows").getByText("The response was not kept, so retries get 409 not-replayable").waitFor();
+  await page.locator("#rows").getByText(/Retries get 409 not-replayable.* too large to store/).waitFor();
   await page.locator("#rows").getByRole("button").click();
 
   const details = page.locator("#key .details");
   await details.waitFor();
-  assert.match(await details.innerText(), /Each retry gets\s+409 not-replayable/);
+  assert.match(await details.innerText(), /Stored response\s+500, without its body/);
+  assert.match(await page.locator("#key").innerText(), /Retries get 409 not-replayable/);
   assert.match(await page.locator("#key .story").innerText(), /retr(y|ies) did not run/);
 });
 
-test("a 5xx stays in the headline after midnight", async () => {
-  const { gateway, pay } = await start();
-  const json = await gateway.ask("report?days=1");
-  await pay("A-1", "500");
-  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
-  const withEmptyToday = (/** @type {{ route: Function }} */ blank) => blank.route(/report\?days=1$/, respond);
-
-  const page = await open(gateway, { prepare: withEmptyToday });
-
-  await page.getByRole("heading", { name: "1 payment has a stored 5xx" }).waitFor();
-});
-
 test("many unknown keys are five rows and a command, and the oldest sets the deadline", async () => {
-  const { gateway, pay } = await start(`${ROUTES}\n      circuit_breaker: false`);
-  for (let number = 1; number <= 120; number += 1) await pay(`A-${number}`, "502");
-  const json = await gateway.ask("keys?state=unknown&order=oldest");
-  json.keys[0].expires_at = "2020-03-04T05:06:00.000Z";
-  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
-  const prepare = (/** @type {{ route: Function }} */ blank) => blank.route(/order=oldest/, respond);
-  const page = await open(gateway, { prepare, viewport: { width: 360, height: 740 } });
+  const charges = `${ROUTES}\n      circuit_breaker: false\n      retention: { unknown: 3d }`;
+  const refunds = charges.replace("charges", "refunds").replace("prefix: /", "prefix: /refunds").replace("3d", "2d");
+  const { gateway, pay } = await start(refunds + charges);
+  await gateway.pay("oldest", { "X-Test": "502" }, "/refunds");
+  const [{ expires_at: deadline }] = (await gateway.ask("keys?state=unknown")).keys;
+  for (let number = 2; number <= 120; number += 1) await pay(`A-${number}`, "502");
+  const page = await open(gateway, { viewport: { width: 360, height: 740 } });
 
   await page.getByText("The newest 5 of 120 keys.").waitFor();
-  await page.getByText("decide before Mar 4, 05:06 UTC").waitFor();
+  await page.getByText(`decide before ${deadline.slice(0, 16).replace("T", " ")} UTC`).waitFor();
   assert.match(await page.locator("#unknown .what").first().textContent(), /^order A-1[12]\d amount 4900/);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
   const command = await page.locator("#unknown-csv code").textContent();

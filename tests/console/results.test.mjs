@@ -63,14 +63,21 @@ test("an amount is no payment of the order, and two merchants have not paid twic
   assert.deepEqual(await findings(page), []);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 
+  // The page searches again by itself, and says until then that its warnings are old.
+  const repeated = Promise.withResolvers();
+  const delay = (/** @type {{ fallback: Function }} */ route) => repeated.promise.then(() => route.fallback());
+  await page.route("**/keys/find", delay);
   const [{ id }] = (await gateway.ask("keys?state=unknown")).keys;
   await gateway.ask(`keys/${id}/resolve`, { reason: "it is in the API", status: 201 });
   await page.getByText("A payment has changed since then").waitFor();
+  repeated.resolve(null);
+  await page.getByText("A payment has changed since then").waitFor({ state: "hidden" });
+  await page.getByText("Several callers have order 17").waitFor();
   assert.equal(await page.locator(".twice").textContent(), "");
 
   await gateway.pay("again", { "X-Order": "17", "X-Api-Key": "sk_north" });
   await search(page, "17", "3 payments for “17”");
-  await page.getByText(/^2 payments with order 17 of the caller #\S+ got no error.* paid twice/).waitFor();
+  await page.getByText(/^2 payments with order 17 of the caller #\S+ got a success.* PAID 2 TIMES/).waitFor();
   assert.doesNotMatch(await page.content(), /sk_north/);
 });
 
@@ -82,7 +89,7 @@ test("a claim stays text", async () => {
 
   await search(page, "17", "2 payments for “17”");
 
-  assert.match(await page.locator(".twice").innerText(), /caller "<img src=x>\ufffd\ufffdx+… #\S+ got no error/);
+  assert.match(await page.locator(".twice").innerText(), /caller "<img src=x>\ufffd\ufffdx+… #\S+ got a success/);
   assert.deepEqual([await page.locator("img").count(), upstream.count()], [0, 2]);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 });
@@ -105,7 +112,7 @@ test("a row follows its payment, and says what its time means", async () => {
   await decide("retried", "release");
   await decide("reused", "release");
   await decide("failed", "release", { completed: true });
-  for (const key of ["retried", "reused", "failed"]) await row(key).getByText("so a retry runs again").waitFor();
+  for (const key of ["retried", "reused", "failed"]) await row(key).getByText("The next retry runs the payment.").waitFor();
   const grey = await color("retried");
   await gateway.pay("reused", { "X-Order": "18" });
   await gateway.pay("retried", { "X-Order": "17" });
@@ -116,7 +123,7 @@ test("a row follows its payment, and says what its time means", async () => {
   await decide("resolved", "resolve", { status: 201 });
   await row("resolved").getByText("201 success").waitFor();
   assert.doesNotMatch(await row("resolved").innerText(), /request began/);
-  await page.getByText("2 of these may have paid").waitFor();
+  await page.getByText("2 payments with order 17 of the caller").waitFor();
   assert.match(await row("reused").innerText(), /order 17.*not stored/s);
   assert.deepEqual([await findings(page), upstream.count("retried")], [[], 2]);
 });

@@ -51,7 +51,7 @@ test("an order is found without its caller, and is never missed in silence", asy
 
   await search(page, "1234");
   await page.getByRole("heading", { name: "2 payments for “1234”", exact: true }).waitFor();
-  await page.getByText(/^2 payments with order 1234 got no error.* paid twice.* can also belong to different callers/).waitFor();
+  await page.getByText(/^2 payments with order 1234 got a success.* PAID 2 TIMES.* can also belong to different callers/s).waitFor();
   assert.deepEqual([await names("#matches"), await names("#apart")], [["second", "first"], ["fourth"]]);
   assert.deepEqual(await findings(page), []);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
@@ -86,7 +86,7 @@ test("an order is found without its caller, and is never missed in silence", asy
   assert.equal(await page.locator(":focus").textContent(), "first");
 });
 
-test("other orders with the same amount get no warning, and a decision outdates one", async () => {
+test("other orders with the same amount get no warning, and a decision renews one", async () => {
   const gateway = await Gateway.start({ upstream: (await startUpstream()).address, routes: ROUTES });
   await gateway.pay("first", { "X-Order": "1999", "X-Amount": "500" }, "/1");
   await gateway.pay("second", { "X-Order": "7", "X-Amount": "1999" }, "/2");
@@ -101,10 +101,10 @@ test("other orders with the same amount get no warning, and a decision outdates 
 
   await gateway.pay("fourth", { "X-Order": "8", "X-Test": "cut" });
   await search(page, "8");
-  await page.getByText("1 payment with order 8 got no error from the API, and 1 more got a 5xx or no result").waitFor();
+  await page.getByText("1 of 2 payments with order 8 got a 5xx, has no result").waitFor();
   const [{ id }] = (await gateway.ask("keys?state=unknown")).keys;
   await gateway.ask(`keys/${id}/resolve`, { reason: "it is in the API", status: 201 });
-  await page.getByText("2 of these may have paid").waitFor();
+  await page.getByText("2 payments with order 8 got a success").waitFor();
 });
 
 test("a charge with its refund gets a calm note, and two charges stay an alarm beside it", async () => {
@@ -118,7 +118,7 @@ test("a charge with its refund gets a calm note, and two charges stay an alarm b
   assert.equal(await page.getByText("Held back by").count(), 0);
 
   await search(page, "17");
-  await page.getByText(/each of these routes has one success: charges, refunds.*before a refund/).waitFor();
+  await page.getByText(/one success on each of these routes: charges, refunds.*before a refund/s).waitFor();
   assert.equal(await page.locator(".twice").textContent(), "");
   assert.deepEqual(await findings(page), []);
 
@@ -135,7 +135,7 @@ test("the advice to protect a route ends when the route is protected", async () 
   await gateway.pay("first", { "X-Order": "17" });
   await gateway.pay("first", { "X-Order": "17" });
   const page = await open(gateway);
-  const card = page.locator("#counts li", { hasText: "1 duplicate ran on a watched route" });
+  const card = page.locator("#counts li", { hasText: "1 duplicate would have been stopped" });
   await card.getByText("write mode: protect for charges").waitFor();
 
   await gateway.edit("mode: watch", "mode: protect");
@@ -190,11 +190,12 @@ test("near matches are listed apart, and a key without its order is never ruled 
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
 
   await search(page, id);
-  await page.getByText("The text is a key’s id").waitFor();
+  await page.getByText("The text is a key's id").waitFor();
   assert.deepEqual(await names("#near"), ["second"]);
 
   await search(page, "ORD-1234");
-  await page.getByText(/^2 payments with order ORD-1234 got a redirect, which can also/).waitFor();
+  await page.getByText(/^If the 2 payments with order ORD-1234 are one order, it may have been charged up to 2 times/).waitFor();
+  await page.getByText("2 of the matches got a redirect. That can follow a charge or a refusal").waitFor();
   assert.deepEqual(await names("#near"), []);
 
   await gateway.pay("third", {}, `/v1/charges/&lt;b&gt;/${"x".repeat(10_000)}`);
@@ -270,7 +271,7 @@ test("a client can parse the response to a payment that ran, if nobody wrote a b
     await page.getByLabel("Body").fill(body);
     await page.getByLabel("Reason").fill("it is in the API");
     await page.getByRole("button", { name: button }).click();
-    await page.getByText(`Each retry gets ${status}`).waitFor();
+    await page.getByText(`Decided. Retries get ${status}`).waitFor();
     await page.keyboard.press("Escape");
     await page.waitForURL((/** @type {URL} */ url) => !url.hash);
   }

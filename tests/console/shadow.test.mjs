@@ -53,13 +53,13 @@ test("the first screen counts the requests of a client without a key, until the 
   assert.deepEqual([await payWithoutKey(), await payWithoutKey(), await payWithoutKey()], [201, 201, 201]);
   await page.reload();
 
-  await page.getByRole("heading", { name: "would have refused 3 requests today, and 3 in 7 days" }).waitFor();
+  await page.getByRole("heading", { name: "would have refused 3 requests in 7 days, 3 of them today" }).waitFor();
   await page.getByRole("heading", { name: "No payment with a lost response" }).waitFor();
   assert.deepEqual(await moods(page), ["warn", "unseen"]);
-  await page.locator(".verdict[data-mood=unseen]").getByText("Shadow mode doesn’t stop duplicates").waitFor();
+  await page.locator(".verdict[data-mood=unseen]").getByText("Shadow mode doesn't stop duplicates").waitFor();
   const text = await page.locator(".verdict").first().innerText();
-  assert.match(text, /On route charges, 3 had no valid key\.\nCheck those clients before you write mode: protect/);
-  assert.match(text, /can’t return to shadow mode while it has keys\. The way back is mode: retire\./);
+  assert.match(text, /On charges, 3 had no valid key\.\nCheck those clients before you write mode: protect/);
+  assert.match(text, /can't return to shadow mode while it has keys\. The way back is mode: retire\./);
   assert.match(text, /logs for would have refused\. Requests of strangers/);
   const { y, height } = await page.locator(".verdict").first().boundingBox();
   assert.ok(y + height < 740, "the line is on the first screen");
@@ -81,28 +81,20 @@ test("one request with two reasons is not called two requests", async () => {
 
   const page = await open(gateway);
 
-  await page.getByRole("heading", { name: "refused up to 2 requests today, and up to 2 in 7 days" }).waitFor();
+  await page.getByRole("heading", { name: "refused up to 2 requests in 7 days, up to 2 of them today" }).waitFor();
   await page.getByText("A request with two of these reasons counts twice.").waitFor();
 });
 
-test("a client that was repaired yesterday is still named, but the page is green", async () => {
+test("a route that only forwards now has no switch ahead", async () => {
   const { gateway, payWithoutKey } = await start();
   await gateway.pay("order-1");
-  const json = await gateway.ask("report?days=1");
   await payWithoutKey();
-  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
-
-  const page = await open(gateway, { prepare: (/** @type {Page} */ blank) => blank.route(/report\?days=1$/, respond) });
-
-  await page.getByRole("heading", { name: "would have refused 0 requests today, and 1 in 7 days" }).waitFor();
-  await page.locator(".verdict[data-mood=good]").waitFor();
-  assert.deepEqual(await moods(page), ["good", "note"]);
+  const page = await open(gateway);
   await page.getByText("Check those clients before").waitFor();
 
-  // A route that only forwards has no switch ahead.
   await gateway.edit(RULES, "");
   await page.reload();
-  await page.getByText("0 duplicates ran").waitFor();
+  await page.getByText("0 duplicates would have been stopped").waitFor();
   assert.equal(await page.getByText("would have refused").count(), 0);
 });
 
@@ -110,7 +102,7 @@ test("the table of what would be blocked appears once a first response is no 201
   const { gateway, payTwice } = await start();
   await payTwice("paid");
   const page = await open(gateway);
-  await page.getByText("1 duplicate ran on a watched route").waitFor();
+  await page.getByText("1 duplicate would have been stopped").waitFor();
   assert.equal(await page.locator("#held-back li").count(), 0);
 
   await payTwice("form", { "X-Test": "200" }, { "X-Test": "303" });
@@ -146,12 +138,12 @@ test("retries after an outage keep the page from being green, and a client's own
   assert.equal(upstream.count(), 8);
   await page.reload();
 
-  await page.getByRole("heading", { name: "would have refused up to 3 requests today, and up to 3 in 7 days" }).waitFor();
+  await page.getByRole("heading", { name: "would have refused up to 3 requests in 7 days, up to 3 of them today" }).waitFor();
   await page.getByRole("heading", { name: "No payment with a lost response" }).waitFor();
   assert.deepEqual(await moods(page), ["warn", "unseen"]);
   const text = await page.locator(".verdict").first().innerText();
-  assert.match(text, /On route charges, up to 3 retried after an error or a lost response\./);
-  assert.match(text, /Its first try may have charged.*503 with Retry-After, but never after a timeout/);
+  assert.match(text, /On charges, up to 3 retried after an error or a lost response\./);
+  assert.match(text, /Its first try may have charged.*503 with Retry-After, but never after a timeout/s);
   await page.locator("#counts").getByText("First check the clients").waitFor();
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows.sort(), [
@@ -190,9 +182,9 @@ for (const [fault, words] of Object.entries({ 502: "the API returned 502", cut: 
 
     await page.locator("#key .details").waitFor();
     const text = await page.locator("#key").innerText();
-    assert.match(text, new RegExp(`ran in shadow mode, and ${words}\\. No response is stored, so a retry runs again`));
+    assert.match(text, new RegExp(`ran in shadow mode, and ${words}\\. Each retry reaches the API`));
     assert.match(await page.locator("#key .story").innerText(), /Shadow mode passed it on/);
-    assert.doesNotMatch(text, /status 204|Stored response|too large|Each retry gets/);
+    assert.doesNotMatch(text, /status 204|Stored response|too large|Retries get/);
     assert.deepEqual(await findings(page), []);
   });
 }

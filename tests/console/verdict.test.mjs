@@ -22,20 +22,8 @@ const start = async (settings = {}) => Gateway.start({ upstream: (await startUps
 async function linesWith(page, text) {
   await page.locator("#verdicts").getByText(text).waitFor();
   const read = (/** @type {HTMLElement[]} */ lines) =>
-    lines.map((it) => `${it.dataset.mood}: ${it.children[0].textContent?.replace(/ since .*/, "")}`);
+    lines.map((it) => `${it.dataset.mood}: ${it.children[0].textContent}`);
   return page.locator(".verdict").evaluateAll(read);
-}
-
-/**
- * Opens the console with the gateway's reports, after `change` has changed them.
- * @param {Gateway} gateway
- * @param {(report: any) => unknown} change
- */
-async function openChanged(gateway, change) {
-  const json = await gateway.ask("report");
-  change(json);
-  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
-  return open(gateway, { prepare: (/** @type {Page} */ blank) => blank.route(/v1\/report/, respond) });
 }
 
 test("the page is green only after a success, and names it", async () => {
@@ -50,50 +38,54 @@ test("the page is green only after a success, and names it", async () => {
 
   await gateway.pay("order-2");
   await page.reload();
-  const share = /^1 of 2 requests got a 2xx or 3xx today, the last at \d\d:\d\d\.$/;
+  const share = /^1 of 2 requests got a 2xx or 3xx today, the last at \d{4}-\d\d-\d\d \d\d:\d\d UTC\.$/;
   assert.deepEqual(await linesWith(page, share), [`good: ${CALM}`]);
 });
 
-for (const [cause, headers] of Object.entries({ 400: { "X-Test": "400" }, "key-missing": null })) {
-  test(`a route on which each request fails with ${cause} is named beside the unknown keys`, async () => {
-    const gateway = await start();
-    await gateway.cut("order-lost");
-    await gateway.pay("order-paid");
-    const withoutKey = { method: "POST", headers: { "X-Api-Key": "shop-1" } };
-    for (let number = 0; number < 20; number += 1) {
-      await (headers ? gateway.pay(`order-${number}`, headers) : fetch(`http://${gateway.address}/`, withoutKey));
-    }
+test("a route on which nothing succeeds is named beside the unknown keys", async () => {
+  const gateway = await start();
+  await gateway.cut("order-lost");
+  // The gateway waits three minutes before it sends such a headline.
+  const json = await gateway.ask("report?explain=true");
+  const failing = { topic: "failing", mood: "bad", text: "Lately with `400`." };
+  for (const route of ["charges", "refunds"]) json.notices.headlines.push({ ...failing, route, title: `${route} fails` });
+  const respond = (/** @type {{ fulfill: Function }} */ route) => route.fulfill({ json });
 
-    // The gateway waits three minutes before it gives this verdict.
-    const page = await openChanged(gateway, (report) => (report.attempts.charges.nothing_succeeds = true));
+  const page = await open(gateway, { prepare: (/** @type {Page} */ blank) => blank.route(/v1\/report/, respond) });
 
-    await page.getByRole("heading", { name: "may have run" }).waitFor();
-    assert.deepEqual(await linesWith(page, new RegExp(`About \\d+ requests failed, lately with ${cause}\\.`)), [
-      "bad: Money at risk: 1 payment may have run",
-      "bad: Nothing has succeeded on charges",
-    ]);
-    assert.deepEqual(await findings(page), []);
-  });
-}
+  assert.deepEqual(await linesWith(page, "refunds fails"), [
+    "bad: Money at risk: 1 payment may have run",
+    "bad: charges fails",
+    "bad: refunds fails",
+  ]);
+  assert.deepEqual(await page.locator(".verdict code").allTextContents(), ["400", "400"]);
+  assert.deepEqual(await findings(page), []);
+});
 
 test("an empty count of stored errors clears no warning about orders that were reused", async () => {
-  const gateway = await start();
-  await gateway.pay("order-1");
-  const reused = { blocked_keys_complete: false, orders_were_reused: true };
-  const page = await openChanged(gateway, (report) => Object.assign(report, reused));
+  const routes = `
+  - name: orders
+    match: { path: "/orders/{order}" }
+    upstream: payments
+    idempotency: { scope: [X-Api-Key], key: { from: "path:order", client_key: ignore } }`;
+  const gateway = await start({ routes, durability: "memory" });
+  // The gateway lists fewer orders than these.
+  for (let order = 0; order < 100; order += 1) {
+    assert.equal((await gateway.pay("unused", {}, `/orders/${order}?card=1`)).status, 201);
+    assert.equal((await gateway.pay("unused", {}, `/orders/${order}?card=2`)).status, 422);
+  }
+  const page = await open(gateway);
 
   await page.getByRole("button", { name: "Count the orders’ stored errors" }).click();
 
-  assert.deepEqual(await linesWith(page, "no order had a stored 4xx or 5xx"), ["warn: More orders may be blocked"]);
+  const [first, ...others] = await linesWith(page, "no order had a stored 4xx or 5xx");
+  assert.equal(first, "warn: More orders may be blocked");
+  assert.match(others.join(), /^note: Double payments were stopped for \d+ orders$/);
 });
 
-test("the page says if a gateway is too old to count, or if the report can't be read", async () => {
+test("the page says if the report can't be read", async () => {
   const gateway = await start();
   await gateway.pay("order-1");
-
-  const mixed = await openChanged(gateway, (report) => (report.attempts_complete = false));
-  assert.deepEqual(await linesWith(mixed, "ends at midnight"), ["warn: A gateway was too old to count successes"]);
-
   const prepare = (/** @type {Page} */ blank) => blank.clock.install();
   const page = await open(gateway, { prepare, expected: /status of 503/ });
   await page.locator(".verdict[data-mood=good]").waitFor();
@@ -160,21 +152,22 @@ test("a released 5xx is no money at risk, and the route's tile claims no number 
   assert.deepEqual(await linesWith(page, "Money at risk: 1 payment"), onlyUnknown);
 });
 
-test("in a ledger that is too large to read, the 5xx are named apart, with what the page doesn't know", async () => {
-  const gateway = await start();
+test("in a ledger that is too large to read, the 5xx are named apart, with what the gateway doesn't know", async () => {
+  const gateway = await start({ durability: "memory" });
+  // The gateway reads up to 5,000 of them for a headline.
+  for (let batch = 0; batch < 51; batch += 1) {
+    const fail = (/** @type {unknown} */ _, /** @type {number} */ at) => gateway.pay(`order-${batch}-${at}`, { "X-Test": "500" });
+    await Promise.all(Array.from({ length: 100 }, fail));
+  }
   await gateway.cut("order-lost");
-  await gateway.pay("order-1", { "X-Test": "500" });
   await release(gateway, "5xx");
-  let pages = 0;
-  const respond = (/** @type {{ fulfill: Function }} */ route) =>
-    route.fulfill({ json: { keys: [], unreadable: [], next: `page-${(pages += 1)}` } });
+  // Without a success, the route would get a headline of its own on a slow machine.
+  await gateway.pay("order-paid");
 
-  const page = await open(gateway, { prepare: (/** @type {Page} */ blank) => blank.route(/status=5xx/, respond) });
+  const page = await open(gateway);
 
-  await page.getByRole("heading", { name: "Money at risk" }).waitFor();
   assert.deepEqual(await linesWith(page, "got a 5xx today or yesterday"), [
     "bad: Money at risk: 1 payment may have run",
-    "warn: 1 payment got a 5xx today or yesterday, which you may have dealt with already",
+    "warn: 5,100 payments got a 5xx today or yesterday, including any that you have dealt with",
   ]);
-  assert.equal(pages, 5);
 });
