@@ -2,7 +2,6 @@
 
 import { mayHaveHappened, post } from "./api.js";
 import { copied, element, fill, table, withCode } from "./dom.js";
-import { warningIfEarly } from "./fields.js";
 import { enter, whileBusy } from "./focus.js";
 import * as forms from "./forms.js";
 import { hasProbe } from "./gateway.js";
@@ -17,7 +16,8 @@ import { STATES, capital, found, nameOf, subjectOf } from "./words.js";
 export function decision(key, action, end) {
   const form = element("div.for-decider");
   // On a small screen, the warning must come into view with the form.
-  const place = element("div", {}, warningIfEarly([key]), form);
+  const tooEarly = end.following(({ verdict }) => verdict.too_early && element("p.warning", {}, verdict.too_early));
+  const place = element("div", {}, tooEarly, form);
   const choose = (chosen) => {
     for (const button of choices.children) {
       button.setAttribute("aria-expanded", String(button.value === chosen));
