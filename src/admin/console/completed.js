@@ -32,7 +32,7 @@ const FORMS = {
   refusal: { title: "The stored response is a refusal", checked: REQUEST_CHECKED },
   "declined-order": ORDER,
   "redirected-order": { ...ORDER, folded: "The redirect was no confirmation" },
-  "accepted-order": { ...ORDER, folded: "The payment has failed since" },
+  "accepted-order": { ...ORDER, folded: "If the payment has failed since…" },
   "paid-order": { title: ORDER.title },
   event: {
     title: "This event was handled",
