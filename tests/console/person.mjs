@@ -9,13 +9,17 @@ import { startUpstream } from "./upstream.mjs";
 /**
  * @typedef {Awaited<ReturnType<typeof import("./browser.mjs").open>>} Page
  * @typedef {ReturnType<Page["locator"]>} Locator
- * @typedef {{ fetch: Function, abort: Function, fulfill: Function, continue: Function }} Route
+ * @typedef {{ fetch: Function, abort: Function, fulfill: Function, continue: Function, request: Function }} Route
  */
 
 export const NARROW = { width: 320, height: 568 };
 
 /** What the browser logs when a reply is lost, and when the page then reads a key that is free. */
 export const LOSSES = /ERR_FAILED|status of (404|409|50\d)/;
+
+/** It asks about each unknown key once, and then only if a person wants that. */
+export const PROBE = `{ request: "GET /v1/charges?key={key}", host: api, list: /data, caller: /account,
+      created: /created, every: 1h, answers: [{ when: { /status: succeeded }, status: 201 }] }`;
 
 const MAX_TABS = 80;
 
@@ -36,6 +40,42 @@ export async function withUnknown(keys, settings = {}) {
   for (const key of keys) await gateway.pay(key, { "X-Order": key, "X-Test": "cut" });
   return { upstream, gateway };
 }
+
+/**
+ * Fills in a form for a release, with the box that each such form has.
+ * @param {Page} page
+ */
+export async function fillRelease(page, reason = "not in the API") {
+  const form = page.getByRole("dialog");
+  await form.getByLabel("Reason").fill(reason);
+  await form.getByLabel("I have checked").check();
+}
+
+/**
+ * Opens the form that releases all unknown keys, and fills it in.
+ * @param {Page} page
+ * @param {string} [reason]
+ */
+export async function prepareBulkRelease(page, reason) {
+  await page.getByLabel("Select all").check();
+  await page.getByRole("button", { name: "They did not run…" }).click();
+  await fillRelease(page, reason);
+}
+
+/**
+ * Waits until the open dialog shows a text.
+ * @param {Page} page
+ * @param {string | RegExp} text
+ * @param {string} part selects a part of the dialog
+ */
+export const shows = (page, text, part = "") => page.locator(`dialog[open] ${part}`, { hasText: text }).waitFor();
+
+/**
+ * Presses a button of the open dialog.
+ * @param {Page} page
+ * @param {string} name
+ */
+export const press = (page, name) => page.getByRole("dialog").getByRole("button", { name }).click();
 
 /**
  * Lets the gateway carry out a request, and loses its reply.
