@@ -29,7 +29,7 @@ test("an unknown key appears, is resolved, and the retry gets the answer", async
   await page.getByLabel("Your name").fill("ann");
   await page.getByRole("button", { name: "Store this response" }).click();
 
-  await page.getByText("Each retry gets 201").waitFor();
+  await page.locator("#key .done").getByText("Retries get 201 until").waitFor();
   await page.getByText("ann stored the response").waitFor();
   assert.equal(await page.locator("#key-title").textContent(), "order-6");
   assert.deepEqual(await gateway.pay("order-6"), { status: 201, body: '{"id": "ch_1"}' });
@@ -258,7 +258,8 @@ test("the page is not calm if the ledger can't be read, and names an outage once
   const trouble = "the disk is full";
   const json = { code: "ledger-unavailable", detail: trouble };
   await page.route(/\/keys(\/newest)?\?/, (route) => route.fulfill({ status: 503, json }));
-  const status = { ...(await gateway.ask("status")), trouble, ledger_trouble: trouble };
+  const notices = [{ topic: "ledger-down", mood: "bad", title: "Payments are refused", text: trouble }];
+  const status = { ...(await gateway.ask("status")), trouble, ledger_trouble: trouble, notices };
   await page.route("**/status", (route) => route.fulfill({ json: { ...status, ready: false } }));
 
   await page.getByRole("heading", { name: "Money may be at risk" }).waitFor();

@@ -54,7 +54,7 @@ test("the keyboard alone finds a payment, resolves it, and releases keys whose r
   await keyboard.press("Space");
   await tabTo(page.locator("#bulk").getByLabel("Reason"));
   await keyboard.type("not in the API\n");
-  await assertOnScreen(page.getByText("Released 3 keys.", { exact: true }));
+  await assertOnScreen(page.getByText("Released 0 keys. 3 keys are free by a decision that may not be yours.", { exact: true }));
   await assertOnScreen(button("Close"));
   assert.ok(await hasFocus(button("Close")));
   assert.deepEqual([await cutOff(page), await findings(page)], [[], []]);

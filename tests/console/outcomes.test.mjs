@@ -136,7 +136,7 @@ test("a key needs a person as soon as its route stops sending retries", async ()
   await page.getByRole("heading", { name: "1 payment may have run" }).waitFor();
   await page.locator("#banner").getByText("receipts is suspended on route transfers").waitFor();
   // The steps are folded, so the warning must be visible without them.
-  await page.locator("#banner").getByText("Don’t reload or restart any gateway").waitFor();
+  await page.locator("#banner").getByText("Don't reload or restart any gateway").waitFor();
   await page.locator("#awaiting").waitFor({ state: "hidden" });
 });
 
@@ -159,7 +159,7 @@ test("the page shows what release_after lacks, and a question can then free a ke
   // The list loses the key at once, however long its next refresh takes.
   await page.route(/state=unknown/, () => {});
   await page.getByRole("button", { name: "Ask it now" }).click();
-  await page.getByText("It is free now").waitFor();
+  await page.getByText("The key is settled. The next retry runs the payment.").waitFor();
   await page.getByText("The probe freed the key").waitFor();
   await page.keyboard.press("Escape");
 
@@ -169,8 +169,8 @@ test("the page shows what release_after lacks, and a question can then free a ke
   await page.getByLabel("Reason").fill("not in the API");
   await page.getByLabel("I have checked at the API").check();
   await page.getByRole("button", { name: "Release 2 keys" }).click();
-  await page.getByText("Released 2 keys.", { exact: true }).waitFor();
-  assert.equal(await page.getByText("Already free").count(), 2);
+  await page.getByText("Released 0 keys. 2 keys are free by a decision that may not be yours.").waitFor();
+  await page.getByText("It was free already. The probe released the key").nth(1).waitFor();
 });
 
 test("a stored 5xx is found and released after a warning, and a 201 is not", async () => {

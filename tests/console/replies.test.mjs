@@ -5,22 +5,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { open } from "./browser.mjs";
-import { LOSSES, hasFocus, loseReply, withUnknown } from "./person.mjs";
+import { LOSSES, PROBE, hasFocus, loseReply, prepareBulkRelease, withUnknown } from "./person.mjs";
 
 /** @import { Page, Route } from "./person.mjs" */
 
-const orders = (/** @type {number} */ count) => Array.from({ length: count }, (_, number) => `order-${number}`);
+/** Without a reply, the page can't tell its own release from that of somebody else. */
+const FREE = "free by a decision that may not be yours.";
 
-/**
- * Fills in the form that releases all unknown keys.
- * @param {Page} page
- */
-async function prepareRelease(page) {
-  await page.getByLabel("Select all").check();
-  await page.getByRole("button", { name: "They did not run…" }).click();
-  await page.getByLabel("Reason").fill("not in the API");
-  await page.getByLabel("I have checked at the API").check();
-}
+const orders = (/** @type {number} */ count) => Array.from({ length: count }, (_, number) => `order-${number}`);
 
 /**
  * @param {Page} page
@@ -39,11 +31,11 @@ test("a release without a reply never counts as unchanged, however the reply was
     (route) => route.abort(),
   ];
   await page.route("**/release", (/** @type {Route} */ route) => fates.shift()?.(route));
-  await prepareRelease(page);
+  await prepareBulkRelease(page);
 
   await page.getByRole("button", { name: "Release 4 keys" }).click();
 
-  await result(page, "Released 3 keys. 1 may be released: see above.");
+  await result(page, `Released 0 keys. 1 may be released: see above. 3 keys are ${FREE}`);
   const doubtful = await page.locator("#bulk li", { hasText: "If it stays in the list" }).locator("code").innerText();
   for (const key of orders(4)) await gateway.pay(key);
   assert.deepEqual([upstream.count(doubtful), upstream.count()], [1, 4 + 3]);
@@ -60,13 +52,13 @@ test("keys stay in doubt while the gateway is away, and the result follows when 
     await gateway.kill();
     for (const lost of carriedOut) await lost.abort();
   });
-  await prepareRelease(page);
+  await prepareBulkRelease(page);
 
   await page.getByRole("button", { name: "Release 2 keys" }).click();
 
   await result(page, "Released 0 keys. 2 may be released: see above.");
   await gateway.start();
-  await result(page, "Released 2 keys.");
+  await result(page, `Released 0 keys. 2 keys are ${FREE}`);
 });
 
 test("a stored response without a reply is not claimed as one's own", async () => {
@@ -98,7 +90,7 @@ for (const [name, stop] of Object.entries(STOPS)) {
     /** @type {Route[]} */
     const held = [];
     await page.route("**/release", (/** @type {Route} */ route) => held.push(route));
-    await prepareRelease(page);
+    await prepareBulkRelease(page);
     await page.getByRole("button", { name: "Release 8 keys" }).click();
     await page.getByText("waiting for the gateway").nth(4).waitFor();
 
@@ -116,14 +108,16 @@ for (const [name, stop] of Object.entries(STOPS)) {
   });
 }
 
-test("a key that was still being read at Stop is not released afterwards", async () => {
-  const { upstream, gateway } = await withUnknown(orders(2));
+test("a key about which the API was still being asked at Stop is not released afterwards", async () => {
+  const { upstream, gateway } = await withUnknown(orders(2), { routes: undefined, probe: PROBE });
   const page = await open(gateway);
+  await page.getByText("The API doesn't know this key").nth(1).waitFor();
   let go = () => {};
   const stopped = new Promise((resolve) => (go = () => resolve(null)));
-  await page.route(/keys\/[0-9a-f]+$/, (/** @type {Route} */ route) => stopped.then(() => route.continue()));
-  await prepareRelease(page);
+  await page.route("**/ask", (/** @type {Route} */ route) => stopped.then(() => route.continue()));
+  await prepareBulkRelease(page);
   await page.getByRole("button", { name: "Release 2 keys" }).click();
+  await page.getByText("waiting for the gateway").nth(1).waitFor();
 
   await page.getByRole("button", { name: "Stop" }).click();
   go();
@@ -144,7 +138,7 @@ test("after a release without a reply, the sheet doesn't say that nothing was de
 
   await page.route("**/release", (/** @type {Route} */ route) => route.fulfill({ status: 502 }), { times: 1 });
   await release.click();
-  await page.getByText("The decision may or may not be stored.").waitFor();
+  await page.getByText("This page can’t tell whether the decision is stored.").waitFor();
   assert.ok(await hasFocus(release));
 
   await page.route("**/release", async (/** @type {Route} */ route) => {
