@@ -259,7 +259,7 @@ test("the release form says that another key has paid the order, and that key's 
 
   await page.getByRole("button", { name: "It did not run: order-1" }).click();
 
-  await shows(page, `Another key has paid this order: ${MARKUP} has 201 on route charges.`, "form .problem");
+  await shows(page, `Another key has paid this order: “${MARKUP}” has 201 on route charges.`, "form .problem");
   assert.equal(await page.locator("img, .other-payer *").count(), 0);
   await press(page, "Close");
   await page.getByRole("button", { name: "It did not run: order-2" }).click();

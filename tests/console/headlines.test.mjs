@@ -70,7 +70,7 @@ test("a bypass without unknown keys is not green", async () => {
   await gateway.edit("mode: protect", "mode: bypass");
 
   await page.locator("#banner").getByText("Each retry reaches the API, so a customer can pay twice.").waitFor();
-  await page.getByText("The gateway notices no lost response and no duplicate on route charges.").waitFor();
+  await page.getByText("The gateway can't notice a lost response or a duplicate on route charges.").waitFor();
   assert.deepEqual(await headlines(page), ["unseen: While protection is bypassed, nothing shows that all is well"]);
   assert.doesNotMatch(await page.locator("#icon").getAttribute("href"), /1d8a5c/);
   assert.deepEqual([(await gateway.pay("order-1")).status, upstream.count()], [201, 2]);

@@ -101,7 +101,7 @@ test("other orders with the same amount get no warning, and a decision renews on
 
   await gateway.pay("fourth", { "X-Order": "8", "X-Test": "cut" });
   await search(page, "8");
-  await page.getByText("1 of 2 payments with order 8 got a 5xx, has no result").waitFor();
+  await page.getByText("1 of 2 payments with order 8 got no result, and may have run").waitFor();
   const [{ id }] = (await gateway.ask("keys?state=unknown")).keys;
   await gateway.ask(`keys/${id}/resolve`, { reason: "it is in the API", status: 201 });
   await page.getByText("2 payments with order 8 got a success").waitFor();

@@ -72,7 +72,7 @@ test("after a bypass, a search says what the ledger lacks, and after a restart i
   await gateway.edit("mode: bypass", "mode: protect");
   assert.deepEqual([upstream.count("before"), upstream.count("during")], [2, 2]);
   const headlines = { "A-1": "1 payment for “A-1”", "A-2": "“A-2” was not found" };
-  const warning = /Protection was bypassed on route charges between .* each may have been paid twice/;
+  const warning = /Protection was bypassed on route charges (at|between) .* may have been paid twice/;
 
   const page = await open(gateway, { expected: /net::ERR_|status of 503/ });
 

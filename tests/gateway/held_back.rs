@@ -91,7 +91,7 @@ async fn stored_errors_and_reused_orders_are_blocked_and_other_replays_are_not()
     let text = printed(&gateway).await;
     for part in [
         "3 requests blocked",
-        "1 second request for an order",
+        "1 further request for an order",
         "A double payment was stopped.",
         "carts    2          yes          400\n",
         "at the provider",

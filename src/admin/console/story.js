@@ -57,7 +57,7 @@ function release(event, events) {
   const answer = event.detail ?? stored?.detail;
   if (answer) return `${who(event)} freed the key, and discarded its stored response: ${answer}`;
   return isByProbe(event)
-    ? "The probe freed the key, because the API has no such payment"
+    ? "The probe freed the key, because it did not find the payment at the API"
     : `${who(event)} freed the key`;
 }
 

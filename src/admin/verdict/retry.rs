@@ -94,10 +94,12 @@ fn about_stored(retry: Retry, key: &Key) -> String {
     } else {
         "The body was too large to store, or a limit on stored responses was reached."
     };
-    match retry {
-        Retry::Replayed => format!("{noun} get {status}{until}."),
-        Retry::StatusOnly => format!("{noun} get {status} without a body{until}. {why}"),
-        _ => format!("{noun} get 409 `not-replayable`{until}, and don't run. {why}"),
+    if retry == Retry::Replayed {
+        format!("{noun} get {status}{until}.")
+    } else if retry == Retry::StatusOnly {
+        format!("{noun} get {status} without a body{until}. {why}")
+    } else {
+        format!("{noun} get 409 `not-replayable`{until}, and don't run. {why}")
     }
 }
 

@@ -1,6 +1,6 @@
 //! The third question, for a search: which orders may be paid twice, and what could it not see?
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use oncegate_core::domain::{CallerName, looks_random};
 
@@ -41,7 +41,7 @@ pub(crate) fn of_search(text: &str, keys: &[&Key], end: Option<&SearchEnd>) -> S
             if is_one_on_each_route(&payments) {
                 add(Topic::SeveralRoutes, Mood::Note, Some(about_routes(group, &payments)));
             } else {
-                add(Topic::Twice, Mood::Bad, about_group(group, &payments));
+                add(Topic::Twice, Mood::Bad, about_group(group, keys, &payments));
             }
         }
         let repeated = under_other_callers(keys);
@@ -119,12 +119,12 @@ fn about_routes(group: &Group, payments: &Payments) -> String {
 }
 
 /// Warns if more than one payment of a group can have paid.
-fn about_group(group: &Group, payments: &Payments) -> Option<String> {
+fn about_group(group: &Group, keys: &[&Key], payments: &Payments) -> Option<String> {
     let these =
         |count: usize| format!("{} with {}", several(count as u64, "payment"), name_of(group));
-    let (paid, by_route) = (payments.paid(), &payments.successes);
+    let (answered, by_route) = (payments.paid(), &payments.successes);
     let mut lines = Vec::new();
-    if let successes @ 2.. = paid - payments.redirected {
+    if let successes @ 2.. = answered - payments.redirected {
         let counts = by_route.iter().map(|(route, it)| format!("{it} on {}", printable(route)));
         let counts = counts.collect::<Vec<_>>().join(", ");
         let routes = if by_route.len() > 1 { format!(" ({counts})") } else { String::new() };
@@ -137,24 +137,34 @@ fn about_group(group: &Group, payments: &Payments) -> Option<String> {
             these(successes)
         ));
     }
-    if payments.redirected > 0 && paid > 1 {
+    if payments.redirected > 0 && answered > 1 {
         lines.push(format!(
-            "If the {} are one order, it may have been charged up to {paid} times.",
-            these(paid)
+            "If the {} are one order, it may have been charged up to {answered} times.",
+            these(answered)
         ));
     }
     if payments.open > 0 && payments.possible() > 1 {
+        let open = members(group, keys).filter(|key| paid(key) == Paid::Maybe);
+        let reasons: BTreeSet<_> = open.map(why_open).collect();
         lines.push(format!(
-            "{} of {} got a 5xx, has no result or lost an earlier response, and may have run. If they are one \
-             order, it may be paid twice.",
+            "{} of {} {}, and may have run. If they are one order, it may be paid twice.",
             payments.open,
-            these(payments.possible())
+            these(payments.possible()),
+            Vec::from_iter(reasons).join(" or ")
         ));
     }
     if !lines.is_empty() && group.caller.is_none() {
         lines.push(WITHOUT_CALLER.to_owned());
     }
     (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+fn why_open(key: &Key) -> &'static str {
+    match key.status() {
+        None => "got no result",
+        Some(500..) => "got a 5xx",
+        Some(_) => "lost an earlier response",
+    }
 }
 
 fn caller(key: &Key) -> Option<&str> {
@@ -281,7 +291,7 @@ fn other_payers(keys: &[&Key], groups: &[Group]) -> BTreeMap<String, String> {
         };
         let route = printable(&other.route);
         let text = format!(
-            "Another key {has} paid this order: {name} has {result} on route {route}. {risk}"
+            "Another key {has} paid this order: “{name}” has {result} on route {route}. {risk}"
         );
         Some((key.id.clone(), text))
     };

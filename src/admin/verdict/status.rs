@@ -148,10 +148,15 @@ pub(super) fn was_unprotected<'a>(times: impl Iterator<Item = &'a Unprotected>) 
             SwitchedOff::Retire => "retired",
         };
         let (route, from, until) = (printable(route), minute(from), minute(until));
-        format!("Protection was {mode} on route {route} between {from} and {until}. ")
+        let time = if from == until {
+            format!("at {from}")
+        } else {
+            format!("between {from} and {until}")
+        };
+        format!("Protection was {mode} on route {route} {time}. ")
     };
     let times: String = times.map(sentence).collect();
     (!times.is_empty()).then(|| {
-        times + "The ledger lacks the new payments of that time, and each may have been paid twice. Check at the API."
+        times + "The ledger lacks the requests of that time. An order that had one may have been paid twice. Check at the API."
     })
 }

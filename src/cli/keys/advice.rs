@@ -54,7 +54,7 @@ impl Routes {
             _ if retry.code == Retry::Resent => {}
             None | Some(ReleaseAdvice { of: Releasable::PaidOrder, .. }) => {}
             Some(_) if matches!(missing, Some("time" | "control")) => {
-                lines.push(AWAITS_PROBE.into())
+                lines.push(AWAITS_PROBE.into());
             }
             Some(_) if key.state == State::Unknown => lines.push(self.decisions(key)),
             Some(ReleaseAdvice { check: None, .. }) => lines.push(format!("If {RELEASE}")),

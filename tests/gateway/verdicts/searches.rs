@@ -83,6 +83,6 @@ async fn the_report_and_the_search_name_a_bypass_also_after_its_end() {
     );
     assert!(!during.contains("No payment with a lost response"), "{during}");
     for text in [text, report(&gateway).await] {
-        assert!(text.contains("Protection was bypassed on route charges between"), "{text}");
+        assert!(text.contains("Protection was bypassed on route charges "), "{text}");
     }
 }

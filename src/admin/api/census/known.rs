@@ -164,7 +164,7 @@ impl KnownKeys {
                 Kind::Alias => aliases += 1,
                 Kind::Undecided(_) => {}
                 Kind::Marked(entry) if has_ended(entry, now) => {
-                    known.kind = Kind::Undecided(Some(Brief::of(entry)))
+                    known.kind = Kind::Undecided(Some(Brief::of(entry)));
                 }
                 Kind::Marked(entry) => {
                     let Some(Ok(_)) = directory.resent_until(entry) else { continue };

@@ -28,6 +28,7 @@ use crate::admin::{
     verdict,
 };
 
+#[expect(clippy::struct_excessive_bools, reason = "the flags don't depend on each other")]
 pub(super) struct Search<'a> {
     api: &'a Api,
     searches: &'a Searches,

@@ -38,7 +38,7 @@ fn held_back(report: &Report) -> Vec<Notice> {
         sums(&|route, it| if is_keyless(route) { 0 } else { it.duplicates }).notice(
             Topic::Stopped,
             ["duplicate stopped", "duplicates stopped"],
-            "The first request had succeeded, so its repeats did not run.",
+            "A duplicate repeats a request that has succeeded, and doesn't run.",
             None,
         ),
         // Only a key shows that a request is a duplicate.
@@ -65,7 +65,7 @@ fn held_back(report: &Report) -> Vec<Notice> {
         ),
         sums(&|route, _| reused(route)).notice(
             Topic::ReusedOrders,
-            ["second request for an order refused", "second requests for an order refused"],
+            ["further request for an order refused", "further requests for an order refused"],
             "The order already had a different request. If that has paid, a double payment was stopped.",
             may_block_buyer.then_some("Otherwise the buyer may be unable to pay."),
         ),

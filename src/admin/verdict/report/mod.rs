@@ -84,7 +84,7 @@ fn stored_failures(Evidence { recent, stored_5xx, .. }: Evidence<'_>) -> Option<
 fn calm(evidence @ Evidence { report, today, .. }: Evidence<'_>, status: &Status) -> Notice {
     if let Some(routes) = routes_where(status, |route| route.mode == Some(SwitchedOff::Bypass)) {
         let title = "While protection is bypassed, nothing shows that all is well";
-        let text = format!("The gateway notices no lost response and no duplicate on {routes}.");
+        let text = format!("The gateway can't notice a lost response or a duplicate on {routes}.");
         return Notice::new(Topic::Calm, Mood::Unseen, title, text);
     }
     let succeeded: u64 = today.attempts.values().map(|it| it.succeeded).sum();

@@ -69,11 +69,8 @@ fn only_successes_and_nothing_wrong_make_a_report_good() {
         (|report, _| report.attempts.clear(), &[(Calm, Unseen)]),
         (
             |report, _| {
-                drop(
-                    report
-                        .attempts
-                        .insert("refund".into(), Attempts { failed: 3, ..Attempts::default() }),
-                )
+                let attempts = Attempts { failed: 3, ..Attempts::default() };
+                report.attempts.insert("refund".into(), attempts);
             },
             &[(Calm, Unseen)],
         ),
@@ -163,4 +160,57 @@ fn a_cause_cannot_end_its_backticks() {
         );
     });
     assert!(lines[0].text.contains("lately with `302 /a%60b\u{fffd}`."), "{lines:?}");
+}
+
+/// The headlines if all counts of the report are of yesterday.
+fn of_yesterday(change: impl FnOnce(&mut Report)) -> Vec<Notice> {
+    let (today, status) = healthy();
+    let (mut recent, _) = healthy();
+    change(&mut recent);
+    let evidence = Evidence {
+        report: &recent,
+        today: &today,
+        recent: &recent,
+        status: Some(&status),
+        stored_5xx: None,
+        has_no_failed_order: false,
+    };
+    of_report(evidence).headlines
+}
+
+#[test]
+fn a_5xx_of_yesterday_stays_in_the_headline() {
+    let lines = of_yesterday(|report| report.stored_5xx = [("pay".into(), 1)].into());
+
+    assert_eq!(lines.len(), 1, "{lines:?}");
+    assert!(lines[0].title.starts_with("1 payment got a 5xx today or yesterday"), "{lines:?}");
+}
+
+#[test]
+fn a_refusal_that_shadow_mode_counted_yesterday_follows_the_good_news() {
+    let counts = WatchedCounts { without_key: 3, ..WatchedCounts::default() };
+    let lines = of_yesterday(|report| watch(report, counts));
+
+    assert_eq!(lines.iter().map(|it| it.mood).collect::<Vec<_>>(), [Mood::Good, Mood::Note]);
+    assert!(format!("{lines:?}").contains("0 of them today"), "{lines:?}");
+}
+
+#[test]
+fn a_route_on_which_nothing_succeeds_follows_the_unknown_keys() {
+    let lines = headlines(|report, status| {
+        let (nothing_succeeds, last_cause) = (true, Some("400".into()));
+        let failing = Attempts {
+            nothing_succeeds,
+            last_cause,
+            failed_since_success: 12,
+            ..Attempts::default()
+        };
+        report.attempts.insert("pay".into(), failing);
+        add_unknown(status, "pay", Retry::Refused);
+    });
+
+    let topics: Vec<_> = lines.iter().map(|it| it.topic).collect();
+    assert_eq!(topics, [Topic::UnknownPayments, Topic::Failing]);
+    assert_eq!(lines[1].title, "Nothing has succeeded on pay");
+    assert!(lines[1].text.starts_with("About 12 requests failed, lately with `400`."), "{lines:?}");
 }

@@ -53,10 +53,10 @@ fn two_keys_that_may_have_paid_one_order_get_a_warning() {
     use Topic::{Redirects, SeveralCallers, SeveralRoutes, Twice};
     let paid = || completed("b", 201);
     let refund = Key { route: "refunds".into(), ..completed("a", 201) };
-    let pair = |name, status| {
+    let of_two_callers = |name, status| {
         [of_caller("ann", name, completed("a", status)), of_caller("bob", name, paid())]
     };
-    for (keys, expected) in [
+    let table = vec![
         ([completed("a", 201), paid()], &[Twice][..]),
         ([completed("a", 202), paid()], &[Twice]),
         ([completed("a", 500), paid()], &[Twice]),
@@ -67,11 +67,12 @@ fn two_keys_that_may_have_paid_one_order_get_a_warning() {
         ([completed("a", 402), paid()], &[]),
         ([Key { event: true, ..unknown("a") }, paid()], &[]),
         ([refund, paid()], &[SeveralRoutes]),
-        (pair(RANDOM, 201), &[Twice]),
-        (pair("01ARZ3NDEKTSV4RRFFQ69G5FAV", 500), &[Twice]),
-        (pair(RANDOM, 402), &[SeveralCallers]),
-        (pair("payment-for-order-2027-000017", 201), &[SeveralCallers]),
-    ] {
+        (of_two_callers(RANDOM, 201), &[Twice]),
+        (of_two_callers("01ARZ3NDEKTSV4RRFFQ69G5FAV", 500), &[Twice]),
+        (of_two_callers(RANDOM, 402), &[SeveralCallers]),
+        (of_two_callers("payment-for-order-2027-000017", 201), &[SeveralCallers]),
+    ];
+    for (keys, expected) in table {
         assert_eq!(topics(&search("17", &keys)), expected, "{keys:?}");
     }
 }
@@ -106,7 +107,7 @@ fn a_release_is_warned_of_another_key_of_its_own_caller_only() {
     let warned = search("17", &keys).before_release;
     assert_eq!(warned.keys().collect::<Vec<_>>(), ["a"]);
     assert!(
-        warned["a"].starts_with("Another key has paid this order: second has 201"),
+        warned["a"].starts_with("Another key has paid this order: “second” has 201"),
         "{warned:?}"
     );
 }
