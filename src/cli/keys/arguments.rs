@@ -123,6 +123,9 @@ pub(crate) enum Keys {
     /// First look up at the API what happened. If the operation ran after all, it will run twice.
     /// Shows the key and asks before it releases it.
     ///
+    /// If the route's probe has found something for the key, or its last question failed, the release needs
+    /// a confirmation. `--yes` gives it for a single id, but for no key of a list.
+    ///
     /// If the provider has a charge that your database lacks, don't release the key, not even after a refund.
     /// The provider would replay the refunded charge as a success. Use `keys resolve` instead, as
     /// docs/runbook.md#oncegateretryoverdue describes.
