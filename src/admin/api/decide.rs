@@ -143,20 +143,34 @@ async fn free_key(
     confirmed: Option<HoldReason>,
 ) -> Answered {
     let attempt = attempt.ok_or(DecideError::Absent)?;
+    ensure_confirmed(&api, key, attempt, confirmed).await?;
+    let released = api.operator.release(key, attempt).await;
+    if let Err(DecideError::KeyChanged { .. }) = released {
+        // The probe can have found something while the ledger waited for a holder that had vanished.
+        ensure_confirmed(&api, key, attempt, confirmed).await?;
+    }
+    released?;
+    Ok(absent(&key))
+}
+
+/// Fails if the release of this attempt is held back for more than a person has `confirmed`.
+async fn ensure_confirmed(
+    api: &Api,
+    key: KeyId,
+    attempt: FencingToken,
+    confirmed: Option<HoldReason>,
+) -> Result<(), Problem> {
     // The ledger refuses the release of any other attempt, and says why.
     let entry = api.operator.show(key).await?.filter(|entry| entry.token == attempt);
     let held = entry.and_then(|entry| view::held_release(&entry, &*api.directory));
-    if let Some(held) = held.filter(|held| confirmed < Some(held.reason)) {
-        return Err(Problem::new(
-            Code::ReleaseHeldBack,
-            format_args!(
-                "{}; look the payment up, and if it did not run, release this key by itself and confirm that",
-                held.detail
-            ),
-        ));
-    }
-    api.operator.release(key, attempt).await?;
-    Ok(absent(&key))
+    let Some(held) = held.filter(|held| confirmed < Some(held.reason)) else { return Ok(()) };
+    Err(Problem::new(
+        Code::ReleaseHeldBack,
+        format_args!(
+            "{}; look the payment up, and if it did not run, release this key by itself and confirm that",
+            held.detail
+        ),
+    ))
 }
 
 fn absent(key: &KeyId) -> Response {

@@ -27,6 +27,7 @@ use crate::{
     },
     core::Core,
     entry::{read, read_entry, unavailable},
+    hints,
     paths::{self, KeyPaths},
     records,
     session::{
@@ -41,6 +42,8 @@ use crate::{
 pub(super) enum Decision {
     /// Any decision that keeps the key.
     Resolve(FencingToken),
+    /// Notes that the API has shown an operation. It waits as long as a release.
+    Sighting(FencingToken),
     Release(FencingToken),
     /// With the route's `release_after`.
     ReleaseUnseen(FencingToken, Duration),
@@ -68,16 +71,21 @@ impl Decision {
     /// The attempt that was looked at.
     fn attempt(self) -> FencingToken {
         match self {
-            Self::Resolve(attempt) | Self::Release(attempt) | Self::ReleaseUnseen(attempt, _) => {
-                attempt
-            }
+            Self::Resolve(attempt)
+            | Self::Sighting(attempt)
+            | Self::Release(attempt)
+            | Self::ReleaseUnseen(attempt, _) => attempt,
         }
+    }
+
+    const fn frees_key(self) -> bool {
+        matches!(self, Self::Release(_) | Self::ReleaseUnseen(..))
     }
 }
 
 /// Takes the lock of an unknown key.
 pub(super) async fn lock(
-    core: &Core,
+    core: &Arc<Core>,
     key: KeyId,
     decision: Decision,
 ) -> Result<LockedKey, DecideError> {
@@ -139,7 +147,7 @@ pub(super) async fn take_lock(
 ///
 /// Others can have the lock meanwhile. So the gateway can come back and store the answer.
 async fn wait_for_lease(
-    core: &Core,
+    core: &Arc<Core>,
     key: KeyId,
     decision: Decision,
 ) -> Result<Option<AttemptId>, DecideError> {
@@ -151,8 +159,20 @@ async fn wait_for_lease(
     if unknown.ended_at.is_some() {
         return Ok(None);
     }
+    let was_found = decision.frees_key() && has_finding(core, key).await?;
     sleep(session.terms.timeout + session.terms.tick + session.terms.proof()).await;
+    // Whoever has asked for the release can't have known of it.
+    if decision.frees_key() && !was_found && has_finding(core, key).await? {
+        return Err(DecideError::KeyChanged { now: unknown.intent.token });
+    }
     Ok(Some(unknown.intent.attempt_id))
+}
+
+/// Whether the probe's note says that the API has shown an operation for the key.
+async fn has_finding(core: &Arc<Core>, key: KeyId) -> Result<bool, DecideError> {
+    let session = fresh_session(core, &key).await?;
+    let entry = hints::read(core, &session, key).await?;
+    Ok(entry.and_then(|entry| entry.probed?.finding()).is_some())
 }
 
 /// ZooKeeper has no record of the key, but its answer may have left for the record store.
@@ -234,7 +254,7 @@ fn unknown(
     let unknown = decidable(found.into_state(children), Some(decision.attempt()))?;
     match decision {
         Decision::Resolve(_) => {}
-        Decision::Release(_) => ensure_releasable(&unknown, age)?,
+        Decision::Sighting(_) | Decision::Release(_) => ensure_releasable(&unknown, age)?,
         Decision::ReleaseUnseen(_, after) => ensure_unseen(&unknown, age, after)?,
     }
     Ok(Unknown { intent: unknown.intent, version, ended_at: unknown.ended_at })

@@ -95,7 +95,7 @@ impl Operator for ZooKeeper {
     ) -> BoxFuture<'_, Result<(), EraseError>> {
         let amending = match amendment {
             Amendment::Sighted => {
-                self.decide(key, Decision::Release(attempt), async |core, locked| {
+                self.decide(key, Decision::Sighting(attempt), async |core, locked| {
                     decide::store_sighting(&core, locked).await
                 })
             }

@@ -1,6 +1,6 @@
 //! An operator decides while a holder, another operator or a failed request gets in the way.
 
-use oncegate_core::domain::FencingToken;
+use oncegate_core::domain::{FencingToken, ProbeResult, Probed, Timestamp};
 use oncegate_ledger::{
     DecideError, EraseError, KeyState, Operator as _,
     suite::{
@@ -70,6 +70,27 @@ async fn a_key_is_not_released_while_its_vanished_holder_can_still_send_it() {
 
     let _retry = executing(&gateways.second, request(1)).await;
     assert!(hold.gate().open().is_err(), "both gateways send the payment");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_that_waits_for_a_vanished_holder_ends_if_the_probe_finds_something_meanwhile() {
+    let gateways = Gateways::start().await;
+    let hold = executing(&gateways.first, request(1)).await;
+    let (key, token) = (request(1).key, hold.token());
+    gateways.servers.cause(Fault::CutOff { host: 0 });
+    gateways.servers.expire(0);
+    let find = async {
+        sleep(MOMENT).await;
+        let note = Probed::after(None, ProbeResult::NoAnswerFits, Timestamp::from_millis(1));
+        gateways.operator.note(key, token, note).await.unwrap();
+    };
+
+    let (released, ()) = join!(gateways.operator.release(key, token), find);
+
+    assert!(matches!(released, Err(DecideError::KeyChanged { .. })), "{released:?}");
+    assert_eq!(gateways.operator.show(key).await.unwrap().unwrap().state, KeyState::Unknown);
+    // Whoever asks again can know of the finding.
+    gateways.operator.release(key, token).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
