@@ -269,6 +269,10 @@ impl admin::Directory for Directory {
         (entry.state == KeyState::Unknown).then(|| self.prober.note_of(entry))?
     }
 
+    fn can_ask(&self, entry: &Entry) -> bool {
+        self.prober.can_ask(entry)
+    }
+
     fn was_unprotected(&self) -> Vec<Unprotected> {
         self.modes.ended()
     }

@@ -44,7 +44,7 @@ test("in bypass, the sheet, the forms and the result say that each retry reaches
 
   await page.getByRole("button", { name: "It did not run: order-1" }).click();
   for (const part of ["header", "[value=resolve]", "[value=release]", ".consequence"]) await shows(page, reaches, part);
-  await shows(page, "its retry may have run since then", "form");
+  await shows(page, "a retry may have run since then", "form");
   assert.doesNotMatch(await dialogText(page), /refused|Retries get/);
   await gateway.pay("order-1");
   assert.equal(upstream.count("order-1"), 2);

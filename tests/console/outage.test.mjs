@@ -106,7 +106,7 @@ test("many unknown keys are five rows and a command, and the oldest sets the dea
   const page = await open(gateway, { viewport: { width: 360, height: 740 } });
 
   await page.getByText("The newest 5 of 120 keys.").waitFor();
-  await page.getByText(`decide before ${deadline.slice(0, 16).replace("T", " ")} UTC`).waitFor();
+  await page.getByText(`expires at ${deadline.slice(0, 16).replace("T", " ")} UTC`).waitFor();
   assert.match(await page.locator("#unknown .what").first().textContent(), /^order A-1[12]\d amount 4900/);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
   const command = await page.locator("#unknown-csv code").textContent();

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use oncegate_testing::{Home, Received, Script, Step, Upstream, answer, post};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     fake_admin,
@@ -118,6 +118,23 @@ async fn a_key_that_is_in_progress_in_the_preview_is_never_decided() {
 
     assert_eq!(released.code, 1);
     assert!(released.error.contains("(key-in-progress)"), "{released:?}");
+    assert_eq!(api.count(), 2, "it reads the key and the status");
+}
+
+/// 0.12.0 would release it.
+#[tokio::test]
+async fn a_key_of_a_list_is_not_released_if_a_gateway_shows_a_finding_and_holds_nothing_back() {
+    let api = Upstream::scripted(|received| {
+        let mut body = fake_admin::key(&"0".repeat(64), "unknown");
+        body["probe"] = json!({ "result": "several", "detail": "two charges", "times": 1, "since": "", "last": "" });
+        let body = if received.target.ends_with("/status") { fake_admin::status() } else { body };
+        answer("200 OK", "", body.to_string())
+    });
+
+    let released = release(&api, &["0".repeat(64)]).await;
+
+    assert_eq!(released.code, 1);
+    assert!(released.error.contains("two charges; look it up"), "{released:?}");
     assert_eq!(api.count(), 2, "it reads the key and the status");
 }
 

@@ -95,6 +95,7 @@ pub(super) fn key(entry: &Entry, directory: &dyn Directory) -> Key {
         sent_with_receipt: entry.state == KeyState::Unknown
             && entry.annex().resend.as_ref().is_some_and(|it| it.forwarded == Forwarded::Receipt),
         event,
+        order: entry.state == KeyState::Unknown && directory.is_order(entry),
         probe: directory.probe_note(entry).map(probe),
         release_after: directory
             .release_condition(entry)
@@ -115,10 +116,9 @@ pub(super) fn key(entry: &Entry, directory: &dyn Directory) -> Key {
 
 /// Why the release of this key needs a confirmation.
 pub(super) fn held_release(entry: &Entry, directory: &dyn Directory) -> Option<HeldRelease> {
-    // The probe also asks about the keys of a route that has got another name.
-    let has_probe = || directory.route(&entry.origin.route).is_none_or(|route| route.probe);
+    let can_ask = || directory.can_ask(entry);
     (entry.state == KeyState::Unknown)
-        .then(|| verdict::hold(directory.probe_note(entry), entry.annex(), has_probe))?
+        .then(|| verdict::hold(directory.probe_note(entry), entry.annex(), can_ask))?
 }
 
 /// `None` if the text for the response to a watched request has no status.

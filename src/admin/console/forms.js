@@ -67,7 +67,7 @@ export function resolve(key, end) {
     return `Store ${status.value} ${stored() ? `with the body ${stored()}` : "without a body"}`;
   };
   return form.show(
-    end.following(({ verdict }) => consequence(verdict.after_resolve.text, "A stored response is final.")),
+    end.following(({ verdict }) => consequence(verdict.after_resolve.text, "You can't replace a stored response.")),
     element("div.answer", {}, field("Status", status), field("Headers", headers)),
     field("Body", body, "what the API would have returned"),
   );

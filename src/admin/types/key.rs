@@ -41,6 +41,9 @@ pub(crate) struct Key {
     /// Whether it is an event of a webhook. Read it with [`Self::is_event`].
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) event: bool,
+    /// Whether it is an unknown order. Read it with [`Self::is_order`].
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) order: bool,
     #[serde(deserialize_with = "nullable")]
     pub(crate) probe: Option<Probe>,
     #[serde(deserialize_with = "nullable")]
@@ -205,9 +208,16 @@ impl Key {
         self.event || self.response.as_ref().is_some_and(is_handled)
     }
 
-    /// Whether it is completed, and an order.
+    /// What lists show of the probe. A finding outweighs a later result.
+    pub(crate) fn probe_code(&self) -> Option<&'static str> {
+        let result = self.probe.as_ref()?.result;
+        let held = self.release_held_back.as_ref();
+        let was_found = held.is_some_and(|held| held.reason == HoldReason::Found);
+        Some(if was_found && !result.is_finding() { "found-earlier" } else { result.code() })
+    }
+
     pub(crate) fn is_order(&self) -> bool {
-        self.response.as_ref().is_some_and(|response| response.order)
+        self.order || self.response.as_ref().is_some_and(|response| response.order)
     }
 
     /// Whether a release with `completed` can free it.

@@ -155,6 +155,7 @@ pub(crate) enum Topic {
     StoredFailures,
     BlockedOrders,
     PaidOrders,
+    WithoutSuccess,
     Shadow,
     Calm,
     // Its counts.

@@ -16,12 +16,12 @@ use crate::admin::types::{
 const OLD_RECEIPT: &str =
     "The API deletes old receipts, so don't rely on a receipt to stop a second run.";
 
-/// Why the release of an unknown key with this note and this annex needs a confirmation. `has_probe` is asked
-/// only after a failure, which means nothing once the route has lost its probe.
+/// Why the release of an unknown key with this note and this annex needs a confirmation. `can_ask` is called
+/// only after a failure, which holds nothing back if no operator can have the question repeated.
 pub(crate) fn hold(
     note: Option<Probed>,
     annex: &Annex,
-    has_probe: impl FnOnce() -> bool,
+    can_ask: impl FnOnce() -> bool,
 ) -> Option<HeldRelease> {
     let found = |detail| Some(HeldRelease { reason: HoldReason::Found, detail });
     if let Some(finding) = note.and_then(Probed::finding) {
@@ -32,7 +32,7 @@ pub(crate) fn hold(
     if annex.sighting == Some(Sighting::Seen) {
         return found("the probe has found something for this key".to_owned());
     }
-    let failed = note.filter(|note| note.result != ProbeResult::NotFound && has_probe())?;
+    let failed = note.filter(|note| note.result != ProbeResult::NotFound && can_ask())?;
     let detail = format!("the probe can't show that the API lacks this key: {}", failed.reply());
     Some(HeldRelease { reason: HoldReason::Failed, detail })
 }
@@ -68,7 +68,7 @@ pub(crate) fn release(
         || was_unprotected.iter().any(covers);
     let warnings = [
         was_bypassed.then_some(
-            "Protection was bypassed after this key was stored, so its retry may have run since then.",
+            "Protection was bypassed after the first request, so a retry may have run since then.",
         ),
         key.sent_with_receipt.then_some(OLD_RECEIPT),
     ];

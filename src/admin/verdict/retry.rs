@@ -26,6 +26,16 @@ pub(crate) fn retry(key: &Key, route: Option<&Route>, moment: Moment) -> Answer<
         }
         _ => in_general(code, &key.route, route),
     };
+    let is_refused = matches!(code, Retry::Refused | Retry::Probed);
+    if let Some(end) = key.expires_at.as_ref().filter(|_| is_refused) {
+        text = format!("{text} The key expires at {}. After that, a retry runs.", minute(end));
+    }
+    if key.is_order() && (is_refused || matches!(code, Retry::Replayed | Retry::NotReplayable)) {
+        text += " A different request for this order, such as one with another card, doesn't run either.";
+    }
+    if moment == Moment::Resolved && route.is_some_and(|it| it.mode == Some(SwitchedOff::Bypass)) {
+        text += " The response that you store is replayed once the bypass has ended.";
+    }
     let is_open = route.is_some_and(|it| it.circuit_open || it.circuit_open_for_one_caller);
     if is_open && matches!(code, Retry::Runs | Retry::Resent) {
         text += " While the circuit breaker is open, it can get 503 instead.";

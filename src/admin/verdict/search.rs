@@ -75,7 +75,7 @@ fn headline(text: &str, keys: &[&Key]) -> Option<String> {
     let found = match Payments::of(keys.iter().copied()).possible() as u64 {
         _ if all == 0 => return None,
         possible if possible == all => format!("{} for “{text}”", several(all, "payment")),
-        0 => format!("{} for “{text}”, and no payment", several(all, "request")),
+        0 => format!("{} for “{text}”, and no stored success", several(all, "request")),
         possible => format!(
             "{} for “{text}”, of which {} may have paid",
             several(all, "request"),

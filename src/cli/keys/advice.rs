@@ -56,7 +56,10 @@ impl Routes {
             Some(_) if matches!(missing, Some("time" | "control")) => {
                 lines.push(AWAITS_PROBE.into());
             }
-            Some(_) if key.state == State::Unknown => lines.push(self.decisions(key)),
+            Some(ReleaseAdvice { warnings, .. }) if key.state == State::Unknown => {
+                lines.extend(warnings);
+                lines.push(self.decisions(key));
+            }
             Some(ReleaseAdvice { check: None, .. }) => lines.push(format!("If {RELEASE}")),
             Some(ReleaseAdvice { check: Some(check), .. }) => {
                 lines.push(format!("{check}\nIf nothing was paid and {RELEASE}"));

@@ -210,7 +210,10 @@ impl LeftOut {
 impl Why {
     /// `None` unless the gateway would hold the release of this key back. Nothing confirms a key of a list.
     pub(super) fn held_back(key: &Key) -> Option<Self> {
-        let detail = printable(&key.release_held_back.as_ref()?.detail);
+        // The last release holds nothing back, but shows its last finding.
+        let finding = key.probe.as_ref().filter(|probe| probe.result.is_finding());
+        let held = key.release_held_back.as_ref().map(|held| &held.detail);
+        let detail = printable(held.or(finding.map(|probe| &probe.detail))?);
         let code = Refusal::RELEASE_HELD_BACK;
         Some(Self::Refused(format!("{detail}; look it up, and release it only by its id ({code})")))
     }

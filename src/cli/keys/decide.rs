@@ -37,7 +37,7 @@ pub(super) async fn resolve(
     if !decision.yes {
         let lines = headers.iter().map(|(name, value)| format!("  {name}: {}\n", printable(value)));
         let text = format!(
-            "{}\nThis response will be stored for {}:\n\n  {}\n{}\n{}\n{}\nIt is final. Store it?",
+            "{}\nThis response will be stored for {}:\n\n  {}\n{}\n{}\n{}\nYou can't replace it later. Store it?",
             table::key(&key),
             printable(&key.id),
             answer.status.and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or_default(),

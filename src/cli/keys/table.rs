@@ -27,7 +27,7 @@ pub(super) const COLUMNS: [Column; 14] = [
     ("KEY", |key| word(key.request.key.as_deref())),
     ("REFERENCES", references),
     ("AWAITS", |key| word(key.awaits_retry_until.as_ref().map(|_| "retry"))),
-    ("PROBE", |key| word(key.probe.as_ref().map(|probe| probe.result.code()))),
+    ("PROBE", |key| word(key.probe_code())),
     ("ID", |key| printable(&key.id)),
 ];
 

@@ -49,6 +49,11 @@ async fn a_finding_outlasts_a_failure_an_empty_result_and_a_restart() {
     let gateway = home.start(&api.config().durable()).await;
     assert_eq!(ask_again(&gateway, &id).await["probe"]["result"], "not-found");
 
+    for list in ["list --state unknown", "list --state unknown --csv"] {
+        let (_, text) = gateway.keys(list).await;
+        assert!(text.contains("found-earlier") && !text.contains("not-found"), "{text}");
+    }
+
     let listed = release_list(&gateway, &home, &id).await;
     let by_script = gateway.keys(&format!("release {id} --reason r")).await;
     let declined = at_a_terminal(&gateway, &["release", &id, "--reason", "r"], "y\nn\n").await;
@@ -115,4 +120,19 @@ async fn a_key_is_released_as_before_once_its_failing_probe_is_removed() {
     gateway.reload().await;
 
     assert_eq!(release_list(&gateway, &home, &id).await.0, 0);
+}
+
+#[tokio::test]
+async fn a_failure_holds_nothing_back_if_only_a_retry_can_repeat_the_question() {
+    let api = PaymentApi::start();
+    api.finds(|_| answer("503 Unavailable", "", ""));
+    let rules =
+        PaymentApi::PROBE.replace("headers: { ", "headers: { X-Api-Key: '{scope.X-Api-Key}', ");
+    let (gateway, home) = Gateway::start(&Config::to(api.upstream.address).rules(&rules)).await;
+    lose(&gateway, "k").await;
+    assert_blocked(&api, &gateway).await;
+    let key = gateway.look_up("k").await;
+    assert_eq!(key["probe"]["result"], "failed");
+
+    assert_eq!(release_list(&gateway, &home, key["id"].as_str().unwrap()).await.0, 0);
 }

@@ -135,7 +135,7 @@ impl fmt::Display for ProbeReply {
 
 impl ProbeResult {
     /// Whether the upstream has an operation with the key.
-    const fn is_finding(self) -> bool {
+    pub const fn is_finding(self) -> bool {
         matches!(self, Self::Several | Self::OtherCaller | Self::TooOld | Self::NoAnswerFits)
     }
 

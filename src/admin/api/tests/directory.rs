@@ -139,6 +139,10 @@ impl Directory for Numbered {
         entry.probed
     }
 
+    fn can_ask(&self, _entry: &Entry) -> bool {
+        true
+    }
+
     fn was_unprotected(&self) -> Vec<Unprotected> {
         Vec::new()
     }

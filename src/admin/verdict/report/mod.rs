@@ -35,6 +35,11 @@ pub(crate) fn of_report(evidence: Evidence<'_>) -> ReportNotices {
     headlines.extend(stored_failures(evidence));
     headlines.extend(blocked::orders(evidence));
     let calm = status.filter(|_| headlines.is_empty()).map(|status| calm(evidence, status));
+    // Otherwise the calm line says it.
+    headlines.extend(without_success(evidence.today).filter(|_| calm.is_none()).map(|routes| {
+        let title = format!("No request has succeeded today on {routes}");
+        Notice::new(Topic::WithoutSuccess, Mood::Note, title, "Some have failed there.")
+    }));
     // Only today's refusals come before good news. A client that was repaired doesn't keep that away for a week.
     let (urgent, earlier): (Vec<_>, Vec<_>) =
         Shadow::notice(evidence).into_iter().partition(|notice| notice.mood == Mood::Warn);
@@ -100,26 +105,33 @@ fn calm(evidence @ Evidence { report, today, .. }: Evidence<'_>, status: &Status
             several(all, "request")
         )
     };
-    // The successes of one route say nothing about another.
-    let without = today.attempts.iter().filter(|(_, it)| it.failed > 0 && it.succeeded == 0);
-    let without: Vec<_> = without.map(|(route, _)| printable(route)).collect();
+    let without = without_success(today);
     let awaiting = status.keys_awaiting_retry.filter(|count| *count > 0);
     let has_blocked = report.blocked_keys.iter().any(|it| !it.order && !it.own_decline);
     let text = sentences([
         Some(share),
-        (!without.is_empty()).then(|| format!("None has succeeded on {}.", without.join(", "))),
+        without.as_ref().map(|routes| format!("None has succeeded on {routes}.")),
         awaiting.map(|it| counted(it, "key is", "keys are") + " unknown until a retry comes."),
         earlier_failures(evidence),
         has_blocked.then(|| "Requests were blocked. See below.".to_owned()),
         Shadow::calm_note(evidence),
     ]);
     let is_good = succeeded > 0
-        && without.is_empty()
+        && without.is_none()
         && !Shadow::of(today).may_refuse()
         && of_status(status).iter().all(|notice| notice.mood != Mood::Bad);
     // A blocked request or an older 5xx can still need a person, so the title speaks only of lost responses.
     let title = "No payment with a lost response is waiting for your decision";
     Notice::new(Topic::Calm, if is_good { Mood::Good } else { Mood::Unseen }, title, text)
+}
+
+/// The routes that have had only failures. The successes of one route say nothing about another.
+fn without_success(today: &Report) -> Option<String> {
+    let routes = today.attempts.iter();
+    let routes =
+        routes.filter(|(_, it)| it.failed > 0 && it.succeeded == 0 && !it.nothing_succeeds);
+    let routes: Vec<_> = routes.map(|(route, _)| printable(route)).collect();
+    (!routes.is_empty()).then(|| routes.join(", "))
 }
 
 fn earlier_failures(Evidence { report, stored_5xx, .. }: Evidence<'_>) -> Option<String> {

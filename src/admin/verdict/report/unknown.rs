@@ -46,21 +46,16 @@ fn about_payments(
     let (callers, them) =
         if count == 1 { ("Its caller doesn't", "it") } else { ("Their callers don't", "them") };
     let refused = groups.iter().filter(|it| matches!(it.retry, Retry::Refused | Retry::Probed));
-    let end = refused.filter_map(|group| group.expires_at.as_ref()).min();
-    let end = end.map_or_default(|end| {
-        format!(" before {}. After that, a retry runs the payment", minute(end))
+    let first_end = refused.filter_map(|it| Some((it.expires_at.as_ref()?, &it.route))).min();
+    let first_end = first_end.map(|(end, route)| {
+        let (key, route) = (if count == 1 { "It" } else { "The first key" }, printable(route));
+        format!("{key} expires at {} on route {route}, and its retry then runs.", minute(end))
     });
-    let asked = groups.iter().filter(|group| group.retry == Retry::Probed).map(|it| it.count).sum();
-    let asked = match asked {
-        0 => None,
-        asked if asked >= count => Some(them.to_owned()),
-        asked => Some(format!("{} of them", grouped(asked))),
-    };
     let text = sentences([
         Some(format!("{callers} know the result.")),
         about_retries(count, groups, status),
-        Some(format!("Look {them} up at the API, and decide{end}.")),
-        asked.map(|which| format!("The gateway keeps asking the API about {which}.")),
+        Some(format!("Look {them} up at the API, and decide.")),
+        first_end,
     ]);
     let payments = match stored_5xx {
         None | Some(0) => several(count, "payment"),

@@ -1,7 +1,8 @@
-//! Tables for the first and the third question. `tests/gateway/verdicts` has the second, with real retries.
+//! Tables for the three questions. `tests/gateway/verdicts` compares the second with real retries.
 
 mod paid;
 mod report;
+mod retry;
 mod search;
 
 use std::collections::BTreeMap;
@@ -29,6 +30,7 @@ pub(crate) fn unknown(id: &str) -> Key {
         not_resent: None,
         sent_with_receipt: false,
         event: false,
+        order: false,
         probe: None,
         release_after: None,
         release_held_back: None,

@@ -214,3 +214,25 @@ fn a_route_on_which_nothing_succeeds_follows_the_unknown_keys() {
     assert_eq!(lines[1].title, "Nothing has succeeded on pay");
     assert!(lines[1].text.starts_with("About 12 requests failed, lately with `400`."), "{lines:?}");
 }
+
+#[test]
+fn a_route_without_a_success_is_named_below_other_headlines_too() {
+    let lines = headlines(|report, status| {
+        report.attempts.insert("refund".into(), Attempts { failed: 3, ..Attempts::default() });
+        add_unknown(status, "pay", Retry::Refused);
+    });
+
+    assert_eq!(lines[1].title, "No request has succeeded today on refund");
+}
+
+#[test]
+fn the_deadline_of_one_key_is_not_given_to_all() {
+    let lines = headlines(|_, status| {
+        add_unknown(status, "pay", Retry::Refused);
+        status.undecided[0].expires_at = Some("2027-01-08T15:38:00.000Z".into());
+    });
+
+    let end =
+        "The first key expires at 2027-01-08 15:38 UTC on route pay, and its retry then runs.";
+    assert!(lines[0].text.ends_with(end), "{lines:?}");
+}

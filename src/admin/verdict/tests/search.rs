@@ -93,7 +93,7 @@ fn the_headline_calls_no_decline_a_payment() {
     };
     assert_eq!(headline(&[201, 500]), "2 payments for “17”");
     assert_eq!(headline(&[402, 201]), "2 requests for “17”, of which 1 may have paid");
-    assert_eq!(headline(&[402]), "1 request for “17”, and no payment");
+    assert_eq!(headline(&[402]), "1 request for “17”, and no stored success");
     assert_eq!(headline(&[]), "");
 }
 

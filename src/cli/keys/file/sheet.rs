@@ -23,7 +23,7 @@ pub(in crate::cli::keys) const FACTS: [Fact; 9] = [
     ("path", |key| cell(key.request.path.as_deref())),
     ("key", |key| cell(key.request.key.as_deref())),
     ("request_id", |key| cell(Some(&key.request_id))),
-    ("probe", |key| cell(key.probe.as_ref().map(|probe| probe.result.code()))),
+    ("probe", |key| cell(key.probe_code())),
 ];
 
 const RESULT: Fact =
