@@ -2,8 +2,11 @@
 
 use std::io::{self, Write};
 
-use serde::{Deserialize, Deserializer, de::Error as _};
-use serde_json::Value;
+use serde::{Deserialize, Deserializer, Serialize as _, de::Error as _};
+use serde_json::{
+    Serializer, Value,
+    ser::{Formatter as _, PrettyFormatter},
+};
 
 use super::{Format, Omissions, Stopped};
 
@@ -13,12 +16,12 @@ pub(in crate::cli::keys) struct Json {
 }
 
 /// The text of an element of `keys`.
-pub(in crate::cli::keys) struct Element(String);
+pub(in crate::cli::keys) struct Element(Vec<u8>);
 
 const START: &str = "{\n  \"keys\": [";
 
-/// A key is in an array, which is in an object.
-const NEW_LINE: &str = "\n    ";
+/// Enough for the text of most keys.
+const KEY_BYTES: usize = 1536;
 
 fn start_element(out: &mut impl Write, is_first: bool) -> io::Result<()> {
     out.write_all(if is_first { b"\n    " } else { b",\n    " })
@@ -37,7 +40,7 @@ impl Format for Json {
         }
         start_element(out, !self.has_keys)?;
         self.has_keys = true;
-        Ok(out.write_all(key.0.as_bytes())?)
+        Ok(out.write_all(&key.0)?)
     }
 
     fn finish(self, omissions: Omissions, out: &mut impl Write) -> Result<(), Stopped> {
@@ -59,7 +62,17 @@ impl Format for Json {
 
 impl<'de> Deserialize<'de> for Element {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = serde_json::to_string_pretty(&Value::deserialize(deserializer)?);
-        Ok(Self(text.map_err(D::Error::custom)?.replace('\n', NEW_LINE)))
+        let key = Value::deserialize(deserializer)?;
+        indented(&key).map(Self).map_err(D::Error::custom)
     }
+}
+
+/// A key is in an array, which is in an object.
+fn indented(key: &Value) -> io::Result<Vec<u8>> {
+    let mut formatter = PrettyFormatter::new();
+    formatter.begin_object(&mut io::sink())?;
+    formatter.begin_array(&mut io::sink())?;
+    let mut text = Vec::with_capacity(KEY_BYTES);
+    key.serialize(&mut Serializer::with_formatter(&mut text, formatter))?;
+    Ok(text)
 }
