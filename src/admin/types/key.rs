@@ -9,6 +9,7 @@ use super::{notice::Verdict, nullable};
 
 /// The members are in the order in which a person reads them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are members of the API")]
 pub(crate) struct Key {
     pub(crate) id: String,
     pub(crate) state: State,
