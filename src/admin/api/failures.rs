@@ -10,7 +10,7 @@ use oncegate_core::domain::StatusRange;
 use oncegate_ledger::{KeyState, Operator, Query};
 use tokio::{sync::Mutex, time::Instant};
 
-/// Only a scan of the ledger finds them, and nobody has asked for it. So it must be short.
+/// The scan runs without an operator's request, so it must be short.
 const MAX_PAGES: usize = 5;
 const PAGE: usize = 1000;
 

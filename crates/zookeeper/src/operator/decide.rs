@@ -161,7 +161,7 @@ async fn wait_for_lease(
     }
     let was_found = decision.frees_key() && has_finding(core, key).await?;
     sleep(session.terms.timeout + session.terms.tick + session.terms.proof()).await;
-    // Whoever has asked for the release can't have known of it.
+    // The release was decided without this finding.
     if decision.frees_key() && !was_found && has_finding(core, key).await? {
         return Err(DecideError::KeyChanged { now: unknown.intent.token });
     }

@@ -89,7 +89,7 @@ async fn a_release_that_waits_for_a_vanished_holder_ends_if_the_probe_finds_some
 
     assert!(matches!(released, Err(DecideError::KeyChanged { .. })), "{released:?}");
     assert_eq!(gateways.operator.show(key).await.unwrap().unwrap().state, KeyState::Unknown);
-    // Whoever asks again can know of the finding.
+    // A finding from before the release doesn't stop it.
     gateways.operator.release(key, token).await.unwrap();
 }
 
