@@ -53,7 +53,9 @@ export function render() {
   const own = unseen();
   // Good news needs a page that sees everything, and that lists nothing newer than the report.
   const isSure = !own.length && !isAway && unknown?.count === 0 && !errors.isOpen();
-  const headlines = withCount(report?.notices.headlines ?? []).filter(({ topic }) => topic !== "calm" || isSure);
+  // A route without a success needs no line of its own between a headline and its keys.
+  const isShown = (/** @type {Line} */ { topic }) => (topic === "calm" ? isSure : topic !== "without-success");
+  const headlines = withCount(report?.notices.headlines ?? []).filter(isShown);
   const lines = [...headlines, ...own];
   if (lines.every(({ mood }) => mood === "note")) lines.unshift(waiting());
   const parent = /** @type {HTMLElement} */ (find("verdicts"));
