@@ -3,7 +3,10 @@
 use std::{str::FromStr, time::Duration};
 
 use http::{Method, Uri};
-use oncegate_core::settings::Measure;
+use oncegate_core::{
+    domain::{CallerRule, Identity},
+    settings::Measure,
+};
 use oncegate_tower::idempotency::{
     Mode, OnLapse, Probing, Protection, Recovery, Resend, identify::KeyKind,
 };
@@ -86,13 +89,23 @@ fn protection(rules: &Protection, is_watched: bool) -> String {
     let caller = match (rules.scope.parts(), rules.webhook()) {
         ([], Some(_)) => "the sender that the verifier checks".to_owned(),
         ([], None) => "none, all callers share their keys".to_owned(),
-        _ => rules.scope.names().join(" and "),
+        _ => parts_of(&rules.scope),
     };
     row("protected", protected)
         + &row("key", &key)
         + &row("caller", &caller)
         + &rules.verifier.as_ref().map_or_default(|verifier| row("verifier", verifier.name()))
         + &row("namespace", &rules.namespace)
+}
+
+fn parts_of(scope: &CallerRule) -> String {
+    let alternatives: Vec<_> = scope.alternatives().map(Identity::as_str).collect();
+    let others = scope.parts().iter().filter(|part| !part.is_alternative());
+    let mut parts: Vec<_> = others.map(ToString::to_string).collect();
+    if !alternatives.is_empty() {
+        parts.push(format!("either {}", alternatives.join(" or ")));
+    }
+    parts.join(" and ")
 }
 
 fn kind(rules: &Protection) -> String {

@@ -2,6 +2,8 @@
 //!
 //! People paste whole header lines, so no message repeats the answer.
 
+use oncegate_core::domain::Presence;
+
 use super::typed::{self, NONE, is_one_of};
 
 /// Words that describe the caller or decline the question, and that no client sends as a header.
@@ -19,16 +21,16 @@ pub(super) fn read(answer: &str) -> Result<String, String> {
     if answer == NONE || answer.starts_with("${") {
         return Ok(answer.to_owned());
     }
-    let parts = parts(answer).map(|(optional, part)| Ok(format!("{optional}{}", read_part(part)?)));
+    let parts = parts(answer).map(|(prefix, part)| Ok(format!("{prefix}{}", read_part(part)?)));
     Ok(parts.collect::<Result<Vec<_>, String>>()?.join(", "))
 }
 
-/// Each part of an answer, after its `optional:`, which can be empty.
+/// Each part of an answer, after its prefix like `optional:`, which can be empty.
 pub(super) fn parts(answer: &str) -> impl Iterator<Item = (&'static str, &str)> {
     let answer =
         ["-H ", "--header "].iter().find_map(|it| answer.strip_prefix(it)).unwrap_or(answer);
-    let parts = typed::unquoted(answer).split(',').map(|it| typed::optional(typed::unquoted(it)));
-    parts.map(|(optional, part)| (optional, part.trim()))
+    let parts = typed::unquoted(answer).split(',').map(|it| Presence::split(typed::unquoted(it)));
+    parts.map(|(presence, part)| (presence.prefix(), part.trim()))
 }
 
 pub(super) fn is_session_cookie(name: &str) -> bool {
@@ -43,6 +45,10 @@ pub(super) fn read_cookie(answer: &str) -> Result<String, String> {
         return read(answer);
     }
     read(&format!("cookie:{answer}"))
+}
+
+pub(super) fn has_alternatives(caller: &str) -> bool {
+    parts(caller).any(|(prefix, _)| prefix == Presence::Either.prefix())
 }
 
 pub(super) fn has_cookie(caller: &str) -> bool {

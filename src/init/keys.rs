@@ -308,8 +308,12 @@ fn suggested_caller(
 ) -> Result<String, InitError> {
     let example = &callers.headers().unwrap_or_else(|| callers.with_accounts(CALLER.example));
     let question = Question { example, ..CALLER };
-    let answer = question
-        .caller(given, ask, |caller| caller.split(',').find_map(|part| mistake(part.trim())));
+    let answer = question.caller(given, ask, |caller| {
+        if caller::has_alternatives(caller) {
+            return mistake(caller);
+        }
+        caller.split(',').find_map(|part| mistake(part.trim()))
+    });
     match (answer, callers.suggestion()) {
         // The scope is a part of each key, so it must not follow the file unseen.
         (Err(InitError::Unanswered(_)), Some(options)) => Err(InitError::Unconfirmed(options)),

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use clap::Args;
 use http::{HeaderName, Uri, header::AUTHORIZATION};
-use oncegate_core::domain::{Identity, Role};
+use oncegate_core::domain::{Identity, Presence, Role};
 
 use super::{
     caller,
@@ -133,10 +133,13 @@ impl Login {
     /// The value of `--caller`, with a claim in place of the header that has the JWT.
     pub(super) fn caller(&self, given: Option<&str>) -> Option<String> {
         let Some(token) = self.token_header(given) else { return given.map(str::to_owned) };
-        let others =
-            caller::parts(given?).filter(|(_, it)| it.trim_start_matches("header:") != token);
-        let others = others.flat_map(|(optional, part)| [",", optional, part]);
-        Some(["claim:sub"].into_iter().chain(others).collect())
+        let (of_token, others): (Vec<_>, Vec<_>) =
+            caller::parts(given?).partition(|(_, it)| it.trim_start_matches("header:") == token);
+        let is_alternative =
+            of_token.iter().any(|(prefix, _)| *prefix == Presence::Either.prefix());
+        let claim = if is_alternative { "either:claim:sub" } else { "claim:sub" };
+        let others = others.into_iter().flat_map(|(prefix, part)| [",", prefix, part]);
+        Some([claim].into_iter().chain(others).collect())
     }
 
     /// `None` if a header identifies callers. `suggested` is a kind of verifier.

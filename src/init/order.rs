@@ -89,7 +89,8 @@ pub(super) fn complete(draft: &mut Draft<'_>, upstream: &str) -> Result<(), Init
         return Ok(());
     }
     note_payer(draft, &parts);
-    if caller.split(',').any(|it| !it.contains(':') && it.to_lowercase().contains("key")) {
+    if caller::parts(&caller).any(|(_, it)| !it.contains(':') && it.to_lowercase().contains("key"))
+    {
         draft.note(
             "after you replace a caller's API key, its orders can be paid again; prefer an account, \
              like `claim:sub` (docs/use-cases/pay-each-order-once.md)",

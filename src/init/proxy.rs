@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use oncegate_core::{domain::ScopePart, settings::is_local};
+use oncegate_core::{domain::Presence, settings::is_local};
 use oncegate_tower::message::headers::{TrustedProxies, strip_forged};
 
 use super::{
@@ -133,7 +133,7 @@ fn naming_the_caller(draft: &Draft<'_>) -> Option<String> {
         return Some("each forwarding header that your `forward_auth` service reads".to_owned());
     }
     let parts = draft.caller.split(',').map(str::trim);
-    let mut names = parts.map(|part| part.strip_prefix(ScopePart::OPTIONAL).unwrap_or(part).trim());
+    let mut names = parts.map(|part| Presence::split(part).1.trim());
     names.find(|name| name.parse().is_ok_and(|it| needs_trust(&it))).map(|it| format!("`{it}`"))
 }
 

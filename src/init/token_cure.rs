@@ -5,11 +5,13 @@ use http::{
     header::{AUTHORIZATION, COOKIE},
 };
 use oncegate_core::{
-    domain::Role,
+    domain::{Presence, Role},
     settings::{Danger, Name},
 };
 
 use super::{caller, cure, draft::Draft, login, shell::shell_word};
+
+const FORWARDED: &str = "claim:X-Account-Id";
 
 const UNVERIFIED: &str =
     "docs/use-cases/jwt-and-oauth-callers.md#tokens-that-the-gateway-cant-verify";
@@ -20,12 +22,16 @@ pub(super) fn explain(danger: &Danger, draft: &Draft<'_>) -> String {
     let parts: Vec<_> = caller::parts(&draft.caller).collect();
     let token = parts.iter().find(|(_, part)| part.eq_ignore_ascii_case(&danger.subject.text));
     let token = token.filter(|_| is_of_token && !login::has_claim(&draft.caller));
-    let Some(&(_, token)) = token else { return cure::explain(danger) };
+    let Some(&(prefix, token)) = token else { return cure::explain(danger) };
+    let is_alternative = prefix == Presence::Either.prefix();
     // Without its other parts, the scope could join callers that it now separates.
     let with_others = |first: &str| {
-        let others = parts.iter().filter(|(_, part)| *part != token);
-        let others = others.flat_map(|&(optional, part)| [",", optional, kind_of(part), part]);
-        shell_word(&[kind_of(first), first].into_iter().chain(others).collect::<String>())
+        // A service for forward auth checks all the alternatives.
+        let replaces_all = is_alternative && first == FORWARDED;
+        let own = if is_alternative && !replaces_all { prefix } else { "" };
+        let others = parts.iter().filter(|it| it.1 != token && !(replaces_all && it.0 == prefix));
+        let others = others.flat_map(|&(prefix, part)| [",", prefix, kind_of(part), part]);
+        shell_word(&[own, kind_of(first), first].into_iter().chain(others).collect::<String>())
     };
     // A browser's cookie is no token that a verifier could read.
     let Some(header) = token.parse::<HeaderName>().ok().filter(|name| name != COOKIE) else {
@@ -43,7 +49,7 @@ pub(super) fn explain(danger: &Danger, draft: &Draft<'_>) -> String {
     } else if login::can_have_jwt(&header) {
         offer("for JWTs:", "--issuer URL --audience NAME", token);
     }
-    offer("for other logins:", "--forward-auth URL", "claim:X-Account-Id");
+    offer("for other logins:", "--forward-auth URL", FORWARDED);
     // Strangers can guess an order, and a request without a key has no random part.
     let has_random_keys = ["key", "keyless"].iter().all(|it| draft.recipe.get(it).is_none());
     let is_token = header == AUTHORIZATION

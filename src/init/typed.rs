@@ -80,7 +80,7 @@ pub(super) fn methods(answer: &str) -> Result<Vec<String>, String> {
     Ok(Vec::from_iter(methods))
 }
 
-/// Splits a part of a key or a scope into its `optional:`, which can be empty, and the rest.
+/// Splits a part of a key into its `optional:`, which can be empty, and the rest.
 pub(super) fn optional(part: &str) -> (&'static str, &str) {
     part.strip_prefix(ScopePart::OPTIONAL).map_or(("", part), |it| (ScopePart::OPTIONAL, it))
 }

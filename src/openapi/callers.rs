@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::HeaderName;
-use oncegate_core::domain::{Identity, Role};
+use oncegate_core::domain::{Identity, Presence, Role};
 
 use super::document::Document;
 
@@ -142,7 +142,7 @@ impl<'a> Callers<'a> {
 
     /// The same, with `gap` wherever a line may end.
     pub(crate) fn advice_in_lines(&self, caller: &str, gap: &str) -> Vec<String> {
-        let parts = caller.split(',').map(|part| part.trim().trim_start_matches("optional:"));
+        let parts = caller.split(',').map(|part| Presence::split(part.trim()).1);
         let headers: Vec<_> = parts.filter(|part| !part.contains(':')).collect();
         let has = |name: &str| headers.iter().any(|it| it.eq_ignore_ascii_case(name));
         let mut advice = Vec::new();
@@ -161,7 +161,8 @@ impl<'a> Callers<'a> {
         {
             advice.push(format!(
                 "this API also takes tokens,{gap}but a caller that sends one without `{constant}` gets \
-                 400;{gap}if you have such callers, run `init` with `--issuer URL` or `--forward-auth URL`"
+                 400;{gap}if you have such callers, run `init` with `--issuer URL` and `--caller {}`",
+                self.with_accounts(&format!("either:claim:sub,either:{constant}"))
             ));
         }
         if let Some((id, secret)) = self.id_and_secret()

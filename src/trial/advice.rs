@@ -120,7 +120,8 @@ fn may_be_two_callers(config: &Config, rules: &Protection, sent: [&Routed<'_>; 2
         headers.remove(CONTENT_LENGTH);
         headers
     });
-    is_remote && rules.scope.claims().next().is_some() && one != other
+    let is_asked = !rules.skips_verifier(&one) && !rules.skips_verifier(&other);
+    is_remote && is_asked && rules.scope.claims().next().is_some() && one != other
 }
 
 fn refusal(config: &Config, sent: &Routed<'_>, problem: &Problem) -> String {

@@ -70,7 +70,8 @@ impl<'a> Routed<'a> {
             let mut names: Vec<_> = rules.scope.claims().collect();
             let referred = rules.references.iter().flat_map(|references| references.claims());
             names.extend(referred.filter(|name| rules.scope.claims().all(|own| own != *name)));
-            if let Some(verifier) = rules.verifier.as_ref().filter(|_| !names.is_empty()) {
+            let is_asked = !names.is_empty() && !rules.skips_verifier(headers);
+            if let Some(verifier) = rules.verifier.as_ref().filter(|_| is_asked) {
                 claims = verifier.claims(&head, &rules.header, &names).await.unwrap_or_default();
             }
         }
@@ -93,7 +94,12 @@ impl<'a> Routed<'a> {
         let (rules, headers) = (self.rules?, self.request.headers());
         let keyless = rules.keyless.as_ref().filter(|_| self.kind() == Some(KeyKind::Content));
         let mut recipe = Arc::clone(keyless.map_or(&rules.recipe, |it| it.recipe(headers)));
-        Arc::make_mut(&mut recipe).headers.extend(rules.user_headers(headers));
+        let compared = &mut Arc::make_mut(&mut recipe).headers;
+        if rules.implies_authorization && rules.scope.is_claim_chosen(&self.claims) {
+            compared.clear();
+        } else {
+            compared.extend(rules.user_headers(headers));
+        }
         Some(recipe)
     }
 

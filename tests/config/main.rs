@@ -133,6 +133,8 @@ fn each_warning_is_printed_with_its_name() {
             || name == "recipe-outdated"
             // See `src/config/tests/comparison.rs`.
             || name == "ignore-unused"
+            // See `tests/gateway/either.rs`.
+            || name == "optional-claim"
             // See `tests/gateway/encryption.rs`.
             || name == "fingerprints-guessable"
             // See `tests/gateway/invisible.rs` and `tests/gateway/mistakes.rs`.

@@ -24,6 +24,7 @@ mod defaults;
 mod deployment;
 mod double_charges;
 mod drain;
+mod either;
 mod encryption;
 mod endings;
 mod expect_continue;

@@ -85,7 +85,7 @@ function showCaller() {
 }
 
 function byCaller() {
-  // An optional part of the scope stays empty if the caller didn't send it.
+  // A part of the scope stays empty if the caller didn't send it.
   const inputs = [...caller.querySelectorAll("input")].filter(({ value }) => value);
   const scope = Object.fromEntries(inputs.map(({ name, value }) => [name, value]));
   return post("keys/lookup", { route: route.value, key: key.value.trim(), scope });

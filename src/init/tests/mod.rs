@@ -84,6 +84,9 @@ fn an_openapi_file_with_oauth_leads_to_a_verifier_on_each_route() {
 #[test]
 fn no_flag_of_a_verifier_is_ignored() {
     let without_audience = "--issuer i --jwks https://id.test/a --audience none --caller claim:sub";
+    let either = |token| {
+        format!("--issuer https://id.test --audience a --caller either:{token},either:X-Api-Key")
+    };
     for (flags, wanted) in [
         ("--caller claim:sub", "--forward-auth is missing"),
         ("--caller X-Secret-Key --require scope=pay", "--require: belongs to a verifier"),
@@ -94,6 +97,13 @@ fn no_flag_of_a_verifier_is_ignored() {
         ("--issuer https://id.example.com --audience a", "--issuer: that is only an example"),
         ("--issuer i --audience a", "--jwks: `i` is no URL"),
         ("--issuer https://id.test --audience a --caller claim:sub", "audience: \"a\"\n"),
+        (&either("claim:sub"), r#"scope: ["either:claim:sub", "either:X-Api-Key"]"#),
+        (&either("X-Access-Token"), r#"scope: ["either:claim:sub", "either:X-Api-Key"]"#),
+        (
+            "--caller either:Authorization,either:X-Api-Key",
+            "--audience NAME --caller either:claim:sub,either:X-Api-Key\n",
+        ),
+        ("--caller either:X-Api-Key", "only one part with `either:`"),
         ("--forward-auth https://id.test/a --caller Authorization", "--caller: has no claim"),
         (without_audience, "--audience: "),
         (&format!("{without_audience} --require scope=pay"), r#""scope": "pay""#),

@@ -56,6 +56,10 @@ impl Verify for Program {
         Proof::Token { issuer: None, header: None }
     }
 
+    fn needed_header(&self) -> Option<HeaderName> {
+        None
+    }
+
     fn claims<'a>(
         &'a self,
         head: &'a Parts,

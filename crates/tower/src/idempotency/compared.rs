@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName, HeaderValue, header::AUTHORIZATION};
-use oncegate_core::domain::{CallerRule, Identity, Recipe, Role, Subject};
+use oncegate_core::domain::{CallerRule, ClaimValues, Identity, Recipe, Role, Subject};
 
 use super::Protection;
 
@@ -58,6 +58,7 @@ impl Protection {
 /// change, because receipts hash them.
 pub(super) fn own_recipe(
     subject: &Subject,
+    claims: &ClaimValues,
     settings: &Protection,
     scope: &CallerRule,
 ) -> Option<Arc<Recipe>> {
@@ -65,6 +66,10 @@ pub(super) fn own_recipe(
         return None;
     }
     let with = |headers| Some(Arc::new(Recipe { headers, ..Recipe::clone(&settings.recipe) }));
+    // The claim names the user, whose token may then be renewed.
+    if settings.scope.is_claim_chosen(claims) {
+        return with(Vec::new());
+    }
     // Comparing a few names is quicker than hashing one.
     let has_authorization = || subject.headers.keys().any(|name| name == AUTHORIZATION);
     // An API finds the receipt of a payment even if the ledger lacks its key, so the default must not change

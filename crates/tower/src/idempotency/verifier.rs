@@ -2,7 +2,7 @@
 
 use std::{any::Any, fmt, ops::Deref, sync::Arc};
 
-use http::{HeaderMap, HeaderName, request::Parts};
+use http::{HeaderMap, HeaderName, header::AUTHORIZATION, request::Parts};
 use oncegate_core::domain::{ClaimValues, Clock, Timestamp};
 use oncegate_ledger::BoxFuture;
 
@@ -14,6 +14,14 @@ pub trait Verify: Any + fmt::Debug + Send + Sync {
     fn name(&self) -> &str;
 
     fn proof(&self) -> Proof<'_>;
+
+    /// The header without which it refuses each request. `None` if it reads no token from a header.
+    fn needed_header(&self) -> Option<HeaderName> {
+        match self.proof() {
+            Proof::Token { header, .. } => Some(header.cloned().unwrap_or(AUTHORIZATION)),
+            Proof::Forwarded | Proof::Signature(_) => None,
+        }
+    }
 
     /// Checks the credentials of a request, and returns the claims with these `names`. Cancel safe.
     fn claims<'a>(

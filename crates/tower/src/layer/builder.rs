@@ -31,7 +31,7 @@ impl IdempotencyLayer {
 
 impl Builder {
     /// Names the headers that identify the caller. Each caller has its own keys. A request may lack
-    /// a header like `optional:stripe-account`.
+    /// a header like `optional:stripe-account`, and needs exactly one of those that begin with `either:`.
     ///
     /// If credentials can change, name [`Claims`](crate::idempotency::Claims) instead, like `claim:account`.
     pub fn scope(self, headers: impl IntoIterator<Item: AsRef<str>>) -> Self {

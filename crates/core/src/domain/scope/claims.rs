@@ -32,6 +32,11 @@ pub enum Unidentified {
     /// The upstream could read another value than the gateway.
     #[error("the cookie {0} has more than one possible value")]
     CookieAmbiguous(Box<str>),
+    #[error("exactly one of the parts with `either:` is needed, and none is there")]
+    NoAlternative,
+    /// The upstream could charge another caller than the one that the gateway chose.
+    #[error("exactly one of the parts with `either:` is needed, and several are there")]
+    SeveralAlternatives,
 }
 
 // === impl ClaimValues ===
@@ -73,6 +78,12 @@ impl fmt::Debug for ClaimValues {
 impl Unidentified {
     /// False if the request does say who calls, but not clearly.
     pub fn is_absence(&self) -> bool {
-        !matches!(self, Self::SeveralNames(_) | Self::ClaimUnusable(_) | Self::CookieAmbiguous(_))
+        !matches!(
+            self,
+            Self::SeveralNames(_)
+                | Self::ClaimUnusable(_)
+                | Self::CookieAmbiguous(_)
+                | Self::SeveralAlternatives
+        )
     }
 }

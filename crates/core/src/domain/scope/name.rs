@@ -169,7 +169,7 @@ mod tests {
     use http::HeaderMap;
 
     use super::*;
-    use crate::domain::{Caller, CertificateName, Cookie, ScopePart};
+    use crate::domain::{Caller, CertificateName, Cookie, Presence, ScopePart};
 
     /// Each part of the scope is optional, and comes with its value. An empty value is absent.
     fn name(secret: Option<&str>, parts: &[(&str, &str)]) -> Option<String> {
@@ -190,7 +190,7 @@ mod tests {
                 headers.append(&name, value.parse().unwrap());
                 Identity::Header(name)
             };
-            ScopePart { identity, is_optional: true }
+            ScopePart { identity, presence: Presence::Optional }
         };
         let rule = CallerRule::new(parts.iter().map(&mut part).collect(), true);
         let caller = Caller { headers: &headers, certificate: Some(&certificate) };

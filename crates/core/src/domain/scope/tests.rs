@@ -72,10 +72,14 @@ fn certificates_and_absent_parts_keep_their_encoding() {
     let mut names = CertificateNames::default();
     names.add(CertificateName::Dns, "shop");
     let caller = Caller { headers: &HeaderMap::new(), certificate: Some(&names) };
-    let dns =
-        ScopePart { identity: Identity::Certificate(CertificateName::Dns), is_optional: false };
-    let absent =
-        ScopePart { identity: Identity::Header(http::header::AUTHORIZATION), is_optional: true };
+    let dns = ScopePart {
+        identity: Identity::Certificate(CertificateName::Dns),
+        presence: Presence::Required,
+    };
+    let absent = ScopePart {
+        identity: Identity::Header(http::header::AUTHORIZATION),
+        presence: Presence::Optional,
+    };
     for (parts, headers) in
         [(vec![dns.clone()], kind(2, 0)), (vec![absent, dns], [kind(2, 1), field("")].concat())]
     {
@@ -97,7 +101,10 @@ fn certificates_and_absent_parts_keep_their_encoding() {
 fn claims_keep_their_encoding() {
     use sha2::{Digest, Sha256};
 
-    let part = |name: &str| ScopePart { identity: Identity::Claim(name.into()), is_optional: true };
+    let part = |name: &str| ScopePart {
+        identity: Identity::Claim(name.into()),
+        presence: Presence::Optional,
+    };
     let rule =
         CallerRule::new(vec![part("claim:sub"), part("claim:org")], false).verified_by("shops");
     let mut claims = ClaimValues::default();

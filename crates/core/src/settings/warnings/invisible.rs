@@ -8,7 +8,7 @@ use std::fmt;
 
 use super::{Name, Warnings};
 use crate::{
-    domain::ClaimValues,
+    domain::{ClaimValues, Presence},
     settings::{
         ConfigError, MAX_DIAGNOSTICS, Shape,
         source::Span,
@@ -81,7 +81,7 @@ impl Warnings<'_> {
 
 /// Other texts than pointers and claims can have several lines, or end with a space.
 fn first_invisible(text: &str) -> Option<char> {
-    let name = text.trim_start_matches("optional:");
+    let (_, name) = Presence::split(text);
     let is_name = name.starts_with('/') || name.starts_with(ClaimValues::PREFIX);
     let inner = text.chars().find(|c| is_invisible(*c) && (is_name || !c.is_ascii_whitespace()));
     inner.or((is_name && text.ends_with(' ')).then_some(' '))

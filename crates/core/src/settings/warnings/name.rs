@@ -59,6 +59,7 @@ names! {
     ModeRetire              "mode-retire"             "A route stores no new keys, so their retries run again."
     NamespaceMissing        "namespace-missing"       "The name of a route is a part of its keys."
     NamespaceShared         "namespace-shared"        "Two routes with one namespace find keys or callers in other headers."
+    OptionalClaim           "optional-claim"          "A request without a token gets 401, although each claim of the scope is optional."
     OrderRecords            "order-records"           "Nobody can release the stored response of an order, because the ledger has a record store."
     OrderScope              "order-scope"             "An order can be paid again with another token or cookie."
     PathId                  "path-id"                 "The path of a protected route seems to contain the id of one order, so other orders can be paid twice."

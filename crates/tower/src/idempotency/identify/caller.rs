@@ -1,9 +1,9 @@
 //! Finds out who sent a request.
 
-use http::{Extensions, HeaderMap, request::Parts};
+use http::{Extensions, HeaderMap, HeaderName, request::Parts};
 use oncegate_core::domain::{
-    Caller, CallerNames, CallerRule, CertificateNames, ClaimValues, Code, Connection, Scope,
-    Secret, Unidentified, repeated_value,
+    Caller, CallerNames, CallerRule, CertificateNames, ClaimValues, Code, Connection, Identity,
+    Presence, Scope, Secret, Unidentified, repeated_value,
 };
 
 use super::lack::{Lack, Reason};
@@ -26,11 +26,20 @@ pub struct Payer {
 // === impl Payer ===
 
 impl Payer {
-    /// Asks the route's verifier, if it has one. Cancel safe.
+    /// Asks the route's verifier, if it has one and the request needs it. Cancel safe.
     pub async fn verified(head: &Parts, settings: &Protection) -> Result<Self, Lack> {
+        let (headers, extensions) = (&head.headers, &head.extensions);
+        if settings.skips_verifier(headers) {
+            return Self::with_claims(headers, extensions, ClaimValues::default(), settings);
+        }
+        let rule = &settings.scope;
+        if rule.alternative_claim().is_some() && settings.needed_header().is_some() {
+            let caller = Caller { headers, certificate: certificate(extensions) };
+            rule.check_beside_token(caller).map_err(|why| unidentified(&why, rule, settings))?;
+        }
         let claims = claims_of(head, settings).await;
         let claims = claims.map_err(|problem| Lack::new(Reason::Unverified, problem))?;
-        Self::with_claims(&head.headers, &head.extensions, claims, settings)
+        Self::with_claims(headers, extensions, claims, settings)
     }
 
     /// `claims` are those that the route's verifier has confirmed.
@@ -42,7 +51,8 @@ impl Payer {
     ) -> Result<Self, Lack> {
         let caller = Caller { headers, certificate: certificate(extensions) };
         let rule = &settings.scope;
-        let scope = rule.identify(caller, &claims).map_err(|why| unidentified(&why, rule))?;
+        let scope =
+            rule.identify(caller, &claims).map_err(|why| unidentified(&why, rule, settings))?;
         let previous = settings.previous.as_ref();
         let previous = previous.and_then(|rules| rules.scope.identify(caller, &claims).ok());
         let mut payer = Self { scope, previous, claims, plain: None };
@@ -88,6 +98,22 @@ impl Protection {
         let proof = self.verifier.as_ref().map(|verifier| verifier.proof());
         CallerNames::new(&self.scope, secret, |claim| is_credential_claim(claim, proof))
     }
+
+    /// Whether a request has no token, and `either:` lets it do without one.
+    pub fn skips_verifier(&self, headers: &HeaderMap) -> bool {
+        // A scope without claims has its verifier only for the keys of `previous_scope`.
+        let rule = match &self.previous {
+            Some(previous) if self.scope.claims().next().is_none() => &previous.scope,
+            Some(_) | None => &self.scope,
+        };
+        rule.alternative_claim().is_some()
+            && self.needed_header().is_some_and(|name| !headers.contains_key(name))
+    }
+
+    /// The header in which the route's verifier finds its token.
+    pub(in crate::idempotency) fn needed_header(&self) -> Option<HeaderName> {
+        self.verifier.as_ref()?.needed_header()
+    }
 }
 
 fn certificate(extensions: &Extensions) -> Option<&CertificateNames> {
@@ -127,12 +153,23 @@ pub(super) fn check_previous(headers: &HeaderMap, settings: &Protection) -> Resu
     let Some(previous) = &settings.previous else { return Ok(()) };
     let mut errors = previous.scope.cookies().filter_map(|cookie| cookie.read(headers).err());
     let ambiguous = errors.find(|why| !why.is_absence());
-    ambiguous.map_or(Ok(()), |why| Err(unidentified(&why, &previous.scope)))
+    ambiguous.map_or(Ok(()), |why| Err(unidentified(&why, &previous.scope, settings)))
 }
 
-fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Lack {
+fn unidentified(missing: &Unidentified, rule: &CallerRule, settings: &Protection) -> Lack {
+    let is_all_optional = rule.parts().iter().all(|part| part.presence == Presence::Optional);
     let detail = match missing {
-        _ if missing.is_absence() && rule.parts().iter().all(|part| part.is_optional) => {
+        Unidentified::NoAlternative => {
+            let names = alternatives(rule, settings);
+            format!("This route identifies callers by {names}, and none is there.")
+        }
+        Unidentified::SeveralAlternatives => {
+            let names = alternatives(rule, settings);
+            format!(
+                "This route identifies callers by {names}, and several are there. Send only one."
+            )
+        }
+        _ if missing.is_absence() && is_all_optional => {
             let names: Vec<_> = rule.parts().iter().map(|part| part.identity.as_str()).collect();
             format!("This route identifies callers by {}, and none is there.", names.join(" or "))
         }
@@ -152,4 +189,15 @@ fn unidentified(missing: &Unidentified, rule: &CallerRule) -> Lack {
         }
     };
     Lack::new(Reason::Caller, Problem::new(Code::ScopeMissing, KnownOutcome::NotSent, detail))
+}
+
+/// The parts with `either:`, as a client knows them.
+fn alternatives(rule: &CallerRule, settings: &Protection) -> String {
+    let described = |identity: &Identity| match (identity, settings.needed_header()) {
+        (Identity::Claim(claim), Some(header)) => format!("a token in {header} ({claim})"),
+        (Identity::Header(name), _) => format!("the header {name}"),
+        (Identity::Cookie(cookie), _) => format!("the cookie {}", cookie.name()),
+        (Identity::Claim(_) | Identity::Certificate(_), _) => identity.as_str().to_owned(),
+    };
+    rule.alternatives().map(described).collect::<Vec<_>>().join(" or ")
 }

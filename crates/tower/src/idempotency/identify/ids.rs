@@ -8,8 +8,8 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Uri, header};
 use oncegate_core::{
     domain::{
-        AcceptedKeys, CallerRule, Fingerprint, IdempotencyKey, KeyError, KeyId, KeySources, Scope,
-        Secret, Subject,
+        AcceptedKeys, CallerRule, ClaimValues, Fingerprint, IdempotencyKey, KeyError, KeyId,
+        KeySources, Scope, Secret, Subject,
     },
     header_value,
 };
@@ -80,9 +80,19 @@ impl IdRules<'_> {
     }
 
     /// The id of a request without a key.
-    fn id_of_content(&self, scope: &Scope, subject: &Subject, content: &Fingerprint) -> KeyId {
+    fn id_of_content(
+        &self,
+        scope: &Scope,
+        claims: &ClaimValues,
+        subject: &Subject,
+        content: &Fingerprint,
+    ) -> KeyId {
+        let has_claim = match self.scope.alternative_claim() {
+            Some(_) => self.scope.is_claim_chosen(claims),
+            None => self.scope.claims().next().is_some(),
+        };
         // Only a verified claim shows that two tokens belong to one payer.
-        let credentials = self.scope.claims().next().is_none().then_some(&subject.headers);
+        let credentials = (!has_claim).then_some(&subject.headers);
         KeyId::keyless(self.secret, self.namespace, scope, credentials, content)
     }
 }
@@ -175,7 +185,7 @@ impl Sources<'_> {
         let Self { payer, settings, threads, .. } = *self;
         let id = self.rules(&settings.scope, &subject).id(&payer.scope, &key);
         let caller = settings.limited(payer.scope);
-        let own = own_recipe(&subject, settings, &settings.scope);
+        let own = own_recipe(&subject, &payer.claims, settings, &settings.scope);
         let recipe = own.as_ref().unwrap_or(&settings.recipe);
         // No receipt depends on the headers that name a user, so each of their values counts once.
         let of_user = own.as_ref().filter(|_| settings.receipts.is_none());
@@ -197,7 +207,12 @@ impl Sources<'_> {
         let recipe = keyless.recipe(&subject.headers);
         let (fingerprint, is_by_bytes) =
             fingerprint_or_bytes(&subject, recipe, Some(scope), self.threads).await;
-        let id = self.rules(rule, &subject).id_of_content(&scope, &subject, &fingerprint);
+        let id = self.rules(rule, &subject).id_of_content(
+            &scope,
+            &self.payer.claims,
+            &subject,
+            &fingerprint,
+        );
         (Id { id, key: IdempotencyKey::absent(), subject, fingerprint }, is_by_bytes)
     }
 
@@ -288,7 +303,7 @@ impl Sources<'_> {
         };
         let id = self.rules(&rules.scope, &subject).id(&scope, &key);
         let fingerprint = if has_other_secret {
-            let own = own_recipe(&subject, settings, &rules.scope);
+            let own = own_recipe(&subject, &payer.claims, settings, &rules.scope);
             let recipe = own.as_ref().unwrap_or(&settings.recipe);
             fingerprint(&subject, recipe, settings.limited(payer.scope), threads).await
         } else {

@@ -105,7 +105,10 @@ pub(super) fn hides_users(
     let identities = || scope.parts().iter().map(|part| &part.identity);
     let names_user = identities().any(|identity| match identity {
         Identity::Header(name) => name == AUTHORIZATION || name == COOKIE,
-        Identity::Claim(_) => identity.role() == Role::Verified,
+        // With `either:`, other requests have no claims.
+        Identity::Claim(_) => {
+            identity.role() == Role::Verified && scope.alternative_claim().is_none()
+        }
         Identity::Certificate(_) | Identity::Cookie(_) => true,
     });
     // A receipt hashes the fingerprint, so these routes can never begin to compare the header.

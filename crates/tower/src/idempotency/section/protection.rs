@@ -68,7 +68,7 @@ section! {
         pub scope: CallerRule = Field::mandatory(
             "scope",
             Shape::AnyOf(&[Shape::Filled(&IDENTITY), Shape::OneOf(&["none"])]),
-            "What identifies the caller: headers, `cookie:NAME` for one cookie, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. `none` if there is only one caller. A webhook needs none.",
+            "What identifies the caller: headers, `cookie:NAME` for one cookie, `claim:NAME` for a claim from the `verifier`, or `certificate:uri`, `certificate:dns` or `certificate:subject` for a name in the client's certificate. A request may lack a part that begins with `optional:`, but not all parts. It needs exactly one of those with `either:`. `none` if there is only one caller. A webhook needs none.",
         )
         .unless("verifier"); Field::default(
             "scope_missing",

@@ -2,7 +2,8 @@
 
 use oncegate_core::{
     domain::{
-        CallerRule, CertificateName, ClaimValues, Cookie, Identity, ScopePart, is_json_pointer,
+        CallerRule, CertificateName, ClaimValues, Cookie, Identity, Presence, ScopePart,
+        is_json_pointer,
     },
     settings::{Shape, Text, Value},
 };
@@ -14,7 +15,7 @@ use super::{
 
 pub(super) const IDENTITY: Shape = Shape::Text(Text {
     form: "the name of a header that identifies the caller, like `X-Api-Key`",
-    pattern: "(optional:)?(claim:[!-~]{1,256}|certificate:(uri|dns|subject)|(cookie:)?[A-Za-z0-9!#$%&'*+.^_`|~-]+)",
+    pattern: "(optional:|either:)?(claim:[!-~]{1,256}|certificate:(uri|dns|subject)|(cookie:)?[A-Za-z0-9!#$%&'*+.^_`|~-]+)",
 });
 
 /// Claims that change when a token is renewed, and headers that change with each response.
@@ -70,8 +71,8 @@ fn read_list(scope: &Value<'_>, facts: &Facts<'_>, anonymous: Option<bool>) -> O
     // Without their prefixes, so that a part can't be both optional and needed.
     let identities = scope.each(|part| read_part(part, facts))?;
     let parts = identities.into_iter().zip(scope.items()).map(|(identity, part)| {
-        let is_optional = part.text().is_some_and(|text| text.starts_with(ScopePart::OPTIONAL));
-        ScopePart { identity, is_optional }
+        let (presence, _) = Presence::split(part.text().unwrap_or_default());
+        ScopePart { identity, presence }
     });
     let rule = CallerRule::new(parts.collect(), anonymous?);
     Facts { scope: Some(&rule), ..facts.about(scope) }.check(table::SCOPE)?;
@@ -95,8 +96,10 @@ pub fn check_claim_name(field: &Value<'_>, name: &str) -> Option<()> {
 }
 
 fn read_part(part: &Value<'_>, facts: &Facts<'_>) -> Option<Identity> {
-    let text = part.text()?;
-    let text = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
+    let (_, text) = Presence::split(part.text()?);
+    if Presence::split(text).0 != Presence::Required {
+        return part.is_not("has two prefixes", "write only one of `either:` and `optional:`");
+    }
     if let Some(name) = text.strip_prefix(ClaimValues::PREFIX) {
         check_claim_name(part, name)?;
         if UNSTABLE_CLAIMS.iter().any(|it| it.eq_ignore_ascii_case(name.trim_start_matches('/'))) {

@@ -17,6 +17,9 @@ pub(super) fn of_route(
     if let (Some(scope), Some(field)) = (facts.scope, facts.get("scope")) {
         check_claims(&field, scope.claims(), verifier.proof())?;
     }
+    if let Some(header) = verifier.needed_header() {
+        Facts { token_header: Some(&header), ..*facts }.check(table::TOKEN)?;
+    }
     Some(Some(verifier.clone()))
 }
 

@@ -1,6 +1,6 @@
 //! For how long, and under which ids, cookies are replayed.
 
-use oncegate_core::domain::{CallerRule, Cookie, Identity, ScopePart};
+use oncegate_core::domain::{CallerRule, Cookie, Identity, Presence, ScopePart};
 use oncegate_ledger::{Sealing, codec::AnswerSecrets};
 
 use super::*;
@@ -14,7 +14,8 @@ fn world(replay_cache: u64) -> World {
     let limits = Limits { max_waiters_per_key: 10, replay_cache, stored: StoredLimits::default() };
     world.shared.arbiter = Arbiter::sealing((ledger, None), sealing, limits, clock);
     let identity = Identity::Cookie(Cookie::parse("cookie:sid").unwrap());
-    world.settings.scope = CallerRule::new(vec![ScopePart { identity, is_optional: false }], false);
+    world.settings.scope =
+        CallerRule::new(vec![ScopePart { identity, presence: Presence::Required }], false);
     world.settings.replay_cookies = true;
     world
 }

@@ -27,6 +27,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) claims: &'a [&'a str],
     /// That of the verifier.
     pub(crate) proof: Option<Proof<'a>>,
+    /// The header in which the verifier finds its token.
+    pub(crate) token_header: Option<&'a HeaderName>,
     pub(crate) probe: Option<&'a Rule>,
     /// Whether `answer_secrets` encrypts new responses.
     pub(crate) is_sealing: bool,
@@ -46,6 +48,7 @@ impl<'a> Facts<'a> {
             previous_scope: None,
             claims: &[],
             proof: None,
+            token_header: None,
             probe: None,
             is_sealing: false,
         }

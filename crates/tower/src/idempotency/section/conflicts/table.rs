@@ -54,6 +54,11 @@ conflicts! {
             "has a claim, but nothing verifies it", "name one of the `verifiers` in `verifier`";
         Stop ANONYMOUS, [SCOPE_WITH_CLAIM] =>
             "{value} would give all callers without the claim each other's responses", "leave it out";
+        Stop ALTERNATIVE, [ONE_ALTERNATIVE] =>
+            "has only one part with `either:`", "write `either:` before each alternative, or before none";
+        Stop ALTERNATIVE, [CLAIM_BESIDE_ALTERNATIVE] =>
+            "has a claim with `either:`, which stands for the whole token, and another claim",
+            "write `optional:` before the other claims, like `optional:claim:org`";
     }
     PREVIOUS_SCOPE {
         Next Has("previous_scope"), [SAME_SCOPE] =>
@@ -65,7 +70,15 @@ conflicts! {
             "has a claim that is not a header name",
             "with `forward_auth`, name a header of the service's response, like `X-Account-Id`";
     }
+    TOKEN {
+        Stop ALTERNATIVE_CLAIM, [TOKEN_IN_SCOPE] =>
+            "has a claim with `either:`, and also the header of the verifier's token",
+            "leave that header out, or give the token another `header` in the verifier";
+    }
     VERIFIER {
+        Stop ALTERNATIVE_CLAIM, [FORWARD_AUTH] =>
+            "has a claim with `either:`, but no header shows which requests are for `forward_auth`",
+            "let the service check each kind of credential, and name only its claim";
         Stop Has("verifier"), [No(&Has("scope")), No(&WEBHOOK)] =>
             "{value} needs a `scope`", "add one like `scope: [\"claim:sub\"]`";
         Next Is("scope", "none"), [WEBHOOK] =>

@@ -25,7 +25,11 @@ impl RouteWarnings<'_, '_> {
             |it: &ScopePart| it.identity.claim().is_some() || it.identity.cookie().is_some();
         let parts = rules.scope.parts();
         // A request has at least one part, even if all are optional.
-        if !parts.iter().all(is_payer) && !parts.iter().any(|it| is_payer(it) && !it.is_optional) {
+        let is_named =
+            parts.iter().all(is_payer) || parts.iter().any(|it| is_payer(it) && it.is_required());
+        let mut alternatives = parts.iter().filter(|it| it.is_alternative()).peekable();
+        let is_named_by_each = alternatives.peek().is_some() && alternatives.all(is_payer);
+        if !is_named && !is_named_by_each {
             self.refuse(
                 Name::KeylessScope,
                 &rules.scope.names().join("+"),

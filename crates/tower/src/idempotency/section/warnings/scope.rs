@@ -4,7 +4,7 @@
 
 use http::header::{AUTHORIZATION, COOKIE};
 use oncegate_core::{
-    domain::{CallerRule, Identity, Role, ScopePart},
+    domain::{CallerRule, Identity, Presence, Role, ScopePart},
     settings::{Fact, Name},
 };
 
@@ -62,6 +62,7 @@ impl RouteWarnings<'_, '_> {
             }
         }
         self.common_claim(rules);
+        self.optional_claim(rules);
         self.previous_scope(rules);
         if rules.scope.anonymous {
             self.warn(
@@ -80,8 +81,8 @@ impl RouteWarnings<'_, '_> {
         if !is_sent(identity) || identity.role() == Role::ConstantSecret {
             return Need::Nothing;
         }
-        // A request can lack an optional part, so that vouches for no other.
-        let required = rules.scope.parts().iter().filter(|part| !part.is_optional);
+        // A part that a request can lack vouches for no other.
+        let required = rules.scope.parts().iter().filter(|part| part.is_required());
         let mut others = required.map(|part| &part.identity).filter(|other| *other != identity);
         let is_known_proof = |other: &Identity| {
             matches!(other.role(), Role::Verified | Role::ConstantSecret)
@@ -92,7 +93,12 @@ impl RouteWarnings<'_, '_> {
         let is_own_stated = is_stated(SECRET.0, identity) || is_stated(SET_BY_PROXY.0, identity);
         let is_proof =
             |other| is_known_proof(other) || !is_own_stated && is_stated(SECRET.0, other);
-        let is_proven = rules.webhook().is_some() || others.clone().any(is_proof);
+        // Each request has one of the alternatives, so together they vouch for the other parts.
+        let mut alternatives = rules.scope.alternatives().peekable();
+        let is_proven_by_each = alternatives.peek().is_some()
+            && alternatives.all(|other| other != identity && is_proof(other));
+        let is_proven =
+            rules.webhook().is_some() || others.clone().any(is_proof) || is_proven_by_each;
         if !names_account(identity) {
             return if is_proven { Need::Constancy } else { Need::Proof };
         }
@@ -138,7 +144,10 @@ impl RouteWarnings<'_, '_> {
                 self.refuse_scope(rules, &[SECRET, by_others], subject, &text);
             }
             Need::Proof => {
-                let cure = if proof.is_some() {
+                let cure = if is_alternative(identity, rules) {
+                    "no other part with `either:` vouches for it, so name a header that the API \
+                     checks, like `either:X-Api-Key`"
+                } else if proof.is_some() {
                     "add a claim of the verifier, like `claim:sub`"
                 } else {
                     "add a header that the API checks, like `X-Api-Key`, or name a claim of a `verifier`"
@@ -170,8 +179,13 @@ impl RouteWarnings<'_, '_> {
         let is_of_token =
             matches!(rules.verifier.as_ref().map(|it| it.proof()), Some(Proof::Token { .. }));
         // Headers and cookies have their own errors.
-        let is_proof = |part: &ScopePart| {
-            is_sent(&part.identity) || !part.is_optional && part.identity.role() == Role::Verified
+        let is_proof = |part: &ScopePart| match part.presence {
+            // A request with the token has none of the other alternatives.
+            Presence::Either if scope.alternative_claim().is_some() => {
+                part.identity.claim().is_some() && part.identity.role() == Role::Verified
+            }
+            Presence::Required => is_sent(&part.identity) || part.identity.role() == Role::Verified,
+            Presence::Optional | Presence::Either => is_sent(&part.identity),
         };
         let mut common = identities(scope).filter(|it| it.role() != Role::Verified);
         if is_of_token
@@ -183,6 +197,23 @@ impl RouteWarnings<'_, '_> {
                  other's responses; add a claim like `claim:sub`"
             );
             self.refuse_scope(rules, &[UNIQUE], claim, &text);
+        }
+    }
+
+    /// Such a scope looks as if its other parts could replace the token.
+    fn optional_claim(&mut self, rules: &Protection) {
+        let (claims, others): (Vec<_>, Vec<_>) =
+            rules.scope.parts().iter().partition(|part| part.identity.claim().is_some());
+        let is_all_optional =
+            !claims.is_empty() && claims.iter().all(|part| part.presence == Presence::Optional);
+        if is_all_optional && !others.is_empty() && rules.needed_header().is_some() {
+            self.warn(
+                Name::OptionalClaim,
+                &["scope"],
+                "an optional claim still needs a token, so a request without one gets 401; to take a \
+                 token or an API key, write `[\"either:claim:sub\", \"either:X-Api-Key\"]`. If the route \
+                 has stored keys, keep the present scope as `previous_scope`",
+            );
         }
     }
 
@@ -220,8 +251,13 @@ impl RouteWarnings<'_, '_> {
 /// The whole cure, so that a new user needs no other page.
 fn cure_of_renewal(identity: &Identity, rules: &Protection) -> String {
     const OTHERS: &str = "docs/use-cases/jwt-and-oauth-callers.md";
+    let claim = if is_alternative(identity, rules) { "either:claim:sub" } else { "claim:sub" };
+    if rules.scope.alternative_claim().is_some() && is_alternative(identity, rules) {
+        return "no other part with `either:` vouches for it, so name a secret that stays the same, \
+                like `either:X-Api-Key`".to_owned();
+    }
     if rules.verifier.is_some() {
-        return "write a claim of the verifier in its place, like `claim:sub`".to_owned();
+        return format!("write a claim of the verifier in its place, like `{claim}`");
     }
     let header = match identity {
         Identity::Header(name) if name == AUTHORIZATION => String::new(),
@@ -246,7 +282,7 @@ fn cure_of_renewal(identity: &Identity, rules: &Protection) -> String {
     let is_kept = |part: &&ScopePart| part.identity != *identity && !part.identity.is_renewed();
     let others = rules.scope.parts().iter().filter(is_kept);
     let scope: Vec<_> =
-        ["claim:sub".to_owned()].into_iter().chain(others.map(ToString::to_string)).collect();
+        [claim.to_owned()].into_iter().chain(others.map(ToString::to_string)).collect();
     format!(
         "let a verifier name the caller. For JWTs, write `verifiers: {{ callers: {{ jwt: {{ issuer: \
          ISS, audience: AUD{header} }} }} }}` at the top of the file, with the `iss` and `aud` of \
@@ -257,6 +293,10 @@ fn cure_of_renewal(identity: &Identity, rules: &Protection) -> String {
 
 fn identities(scope: &CallerRule) -> impl Iterator<Item = &Identity> {
     scope.parts().iter().map(|part| &part.identity)
+}
+
+fn is_alternative(identity: &Identity, rules: &Protection) -> bool {
+    rules.scope.alternatives().any(|other| other == identity)
 }
 
 fn shown(identity: &Identity) -> String {

@@ -1,7 +1,7 @@
 //! Terms about scopes, verifiers, webhooks, references and browsers.
 
 use http::{HeaderName, header};
-use oncegate_core::domain::{CallerRule, NoteKind, ReferenceSource, ScopePart};
+use oncegate_core::domain::{CallerRule, Identity, NoteKind, Presence, ReferenceSource, ScopePart};
 use oncegate_ledger::codec::Note;
 
 use crate::{
@@ -26,6 +26,35 @@ pub(crate) const SCOPE_LIST: Term = Where("scope", |_, scope| scope.is_list());
 /// A claim in `scope` or `previous_scope`.
 pub(crate) const SCOPE_WITH_CLAIM: Term =
     This(|facts, _| facts.scope.is_some_and(|scope| scope.claims().next().is_some()));
+
+/// A part with `either:` in `scope` or `previous_scope`.
+pub(crate) const ALTERNATIVE: Term =
+    This(|facts, _| facts.scope.is_some_and(|scope| scope.alternatives().next().is_some()));
+
+/// No second part with `either:`.
+pub(crate) const ONE_ALTERNATIVE: Term =
+    Fact(|facts| facts.scope.is_some_and(|scope| scope.alternatives().count() == 1));
+
+/// A claim with `either:`, and another claim that is not optional.
+pub(crate) const CLAIM_BESIDE_ALTERNATIVE: Term = Fact(|facts| {
+    let is_needed =
+        |part: &&ScopePart| part.identity.claim().is_some() && part.presence != Presence::Optional;
+    facts.scope.is_some_and(|scope| {
+        scope.alternative_claim().is_some() && scope.parts().iter().filter(is_needed).count() > 1
+    })
+});
+
+/// A claim with `either:` in `scope`.
+pub(crate) const ALTERNATIVE_CLAIM: Term =
+    Where("scope", |facts, _| facts.scope.is_some_and(|scope| scope.alternative_claim().is_some()));
+
+/// The header of the verifier's token in `scope`.
+pub(crate) const TOKEN_IN_SCOPE: Term = Fact(|facts| {
+    let mut parts = facts.scope.into_iter().flat_map(CallerRule::parts);
+    parts.any(
+        |part| matches!(&part.identity, Identity::Header(name) if Some(name) == facts.token_header),
+    )
+});
 
 pub(crate) const ANONYMOUS: Term =
     Where("scope_missing", |facts, _| facts.scope.is_some_and(|scope| scope.anonymous));
@@ -78,7 +107,7 @@ pub(crate) const SIGNED_ID: Term = Fact(|facts| {
 /// A header of the delivery, like its signature, in `header`, `scope` or `fingerprint.headers`.
 pub(crate) const RENEWED_HEADER: Term = Each(|facts| {
     let is_renewed = |text: &str| {
-        let name = text.trim_start_matches(ScopePart::OPTIONAL).parse().ok();
+        let name = Presence::split(text).1.parse().ok();
         facts.scheme().zip(name).is_some_and(|(scheme, name)| scheme.renews(&name))
     };
     let lists = ["fingerprint.headers", "scope"].into_iter().filter_map(|path| facts.get(path));
@@ -130,7 +159,7 @@ pub(crate) const DESCRIBES_RESPONSE: Term = This(|facts, text| {
 /// A required cookie in `scope`.
 pub(crate) const REQUIRED_COOKIE: Term = Fact(|facts| {
     let mut parts = facts.scope.into_iter().flat_map(CallerRule::parts);
-    parts.any(|part| !part.is_optional && part.identity.cookie().is_some())
+    parts.any(|part| part.is_required() && part.identity.cookie().is_some())
 });
 
 /// `answer_secrets` that encrypt.

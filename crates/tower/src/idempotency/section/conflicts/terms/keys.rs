@@ -1,6 +1,6 @@
 //! Terms about keys and fingerprints.
 
-use oncegate_core::domain::{KeyPart, KeySource, Recipe, ScopePart};
+use oncegate_core::domain::{KeyPart, KeySource, Presence, Recipe};
 
 use crate::{
     idempotency::section::conflicts::{
@@ -28,7 +28,7 @@ pub(crate) const OWN_HEADER: Term = Where("header", |_, header| {
 
 /// The same name in `header`.
 pub(crate) const SAME_AS_KEY_HEADER: Term = This(|facts, text| {
-    let name = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
+    let (_, name) = Presence::split(text);
     facts.header.is_some_and(|header| header.as_str().eq_ignore_ascii_case(name))
 });
 
