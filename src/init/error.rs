@@ -34,9 +34,16 @@ pub(crate) enum InitError {
     #[error("{file} exists, and the recipe can't be added to it: {reason}")]
     NotAdded { file: String, reason: String },
     #[error(
-        "{0} exists already, and a ledger may need it; name a file in another folder with --config"
+        "{0} exists already, and a ledger may need it; `init` uses it only if the folder has no other \
+         YAML file, and `private` has exactly the secrets that it would write; otherwise, name a file \
+         in another folder with --config"
     )]
     SecretExists(String),
+    #[error(
+        "{0} exists already, and differs from what you gave; give the same again, or name a file in \
+         another folder with --config"
+    )]
+    SecretDiffers(String),
     #[error("the recipe lacks `{0}`; that is a bug in oncegate, so please report it")]
     RecipeLacks(String),
     #[error("the system gives no random bytes for a secret")]

@@ -1,6 +1,7 @@
 //! Creates all files of `init`, or none.
 
 use std::{
+    ffi::OsStr,
     fs::{self, DirBuilder, File},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
@@ -20,13 +21,15 @@ pub(super) struct NewFiles<'a> {
     created: Vec<PathBuf>,
     /// The secrets of an earlier file that this one uses, too.
     kept: Vec<PathBuf>,
+    /// A kept secret that two files must not share. It is only used together with all the others.
+    inherited: Option<PathBuf>,
 }
 
 // === impl NewFiles ===
 
 impl<'a> NewFiles<'a> {
     pub(super) fn next_to(configuration: &'a Path) -> Self {
-        Self { configuration, created: Vec::new(), kept: Vec::new() }
+        Self { configuration, created: Vec::new(), kept: Vec::new(), inherited: None }
     }
 
     pub(super) fn private(&self) -> PathBuf {
@@ -63,6 +66,52 @@ impl<'a> NewFiles<'a> {
         exists
     }
 
+    /// Uses the secret of this `name` if no other file can need it, and returns whether it does.
+    pub(super) fn inherit_secret(&mut self, name: &str) -> bool {
+        let is_kept = !self.has_other_yaml() && self.keep_secret(name);
+        if is_kept {
+            self.inherited = Some(self.private().join(name));
+        }
+        is_kept
+    }
+
+    /// Writes a `text` that the user has given, unless it can inherit a secret with the same one.
+    pub(super) fn given_secret(&mut self, name: &str, text: &str) -> Result<(), InitError> {
+        if !self.inherit_secret(name) {
+            return self.exact_secret(name, text);
+        }
+        let path = self.private().join(name);
+        let file = path.display().to_string();
+        match fs::read_to_string(path) {
+            Ok(earlier) if earlier.trim_end() == text.trim_end() => Ok(()),
+            Ok(_) => Err(InitError::SecretDiffers(file)),
+            Err(_) => Err(InitError::SecretExists(file)),
+        }
+    }
+
+    /// Names the secrets that were there before. Empty if there are none.
+    pub(super) fn note_of_kept(&self) -> String {
+        let names = self.kept.iter().filter_map(|path| path.file_name()?.to_str());
+        let names = names.collect::<Vec<_>>().join(", ");
+        if names.is_empty() {
+            return names;
+        }
+        let folder = self.private();
+        format!("note: the file uses the secrets that {} already has: {names}\n", folder.display())
+    }
+
+    /// A folder that can't be read may have one.
+    fn has_other_yaml(&self) -> bool {
+        let is_yaml = |entry: fs::DirEntry| {
+            let ending = entry.path().extension().map(OsStr::to_ascii_lowercase);
+            ending.is_some_and(|ending| ending == "yaml" || ending == "yml")
+        };
+        let Ok(mut entries) = self.configuration.with_file_name(".").read_dir() else {
+            return true;
+        };
+        entries.any(|entry| entry.ok().is_none_or(is_yaml))
+    }
+
     /// Only its owner can read it.
     pub(super) fn secret(&mut self, name: &str, value: &str) -> Result<(), InitError> {
         self.exact_secret(name, &format!("{value}\n"))
@@ -87,6 +136,11 @@ impl<'a> NewFiles<'a> {
 
     /// Writes the configuration, and keeps all files.
     pub(super) fn finish(mut self, text: &str) -> Result<(), InitError> {
+        if let Some(inherited) = &self.inherited
+            && (self.secrets().count() > self.kept.len() || !self.has_only_own_secrets())
+        {
+            return Err(InitError::SecretExists(inherited.display().to_string()));
+        }
         self.create(self.configuration, text, 0o666, InitError::Exists)?;
         self.created.clear();
         Ok(())

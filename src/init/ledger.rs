@@ -247,14 +247,14 @@ pub(super) fn create_secrets(
     if site.has_key_secret() && !files.keep_secret(FirstStore::KEY_SECRET) {
         files.secret(FirstStore::KEY_SECRET, &random()?)?;
     }
-    if site.has_answer_secret() {
+    if site.has_answer_secret() && !files.inherit_secret(FirstStore::ANSWER_SECRET) {
         files.secret(FirstStore::ANSWER_SECRET, &random()?)?;
     }
     let Some(store) = site.store else { return Ok(()) };
     if store.has_url() {
-        files.secret(FirstStore::URL, &store.address)?;
+        files.given_secret(FirstStore::URL, &format!("{}\n", store.address))?;
     }
-    if store.kind == "zookeeper" {
+    if store.kind == "zookeeper" && !files.inherit_secret(FirstStore::LOGIN) {
         files.secret(FirstStore::LOGIN, &format!("oncegate:{}", random()?))?;
     }
     Ok(())

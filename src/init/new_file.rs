@@ -72,6 +72,7 @@ pub(super) fn write(
         Ok(findings(load(&mode::protected(&with_allowed(text, allowed)))?, site))
     })?;
     let files = create_secrets()?;
+    let kept = files.note_of_kept();
     let text = &with_allowed(text, &allowed);
     let (mut loaded, text) = if next.is_shadow() {
         let (switched, watched) = (load(&mode::switched(text))?, mode::watched(text));
@@ -91,6 +92,7 @@ pub(super) fn write(
         files.finish(&text)?;
         if is_production { next.for_production(&loaded) } else { next.after_writing(site) }
     };
+    printout.changes += &kept;
     if is_production {
         printout.steps.insert_str(0, next.watch_step());
     }

@@ -89,7 +89,7 @@ fn with_copied_keys(
 ) -> Result<(String, String), InitError> {
     let keys = fs::read_to_string(Path::new(jwks))
         .map_err(|error| InitError::Mistake { flag: "--jwks", mistake: error.to_string() })?;
-    files.exact_secret(JWKS, &keys)?;
+    files.given_secret(JWKS, &keys)?;
     let line = format!("      jwks: {CONFIG_FOLDER}/{}/{JWKS}", FirstStore::PRIVATE);
     let copy = files.private().join(JWKS);
     let note =

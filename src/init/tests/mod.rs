@@ -272,7 +272,7 @@ fn an_existing_secret_is_kept_and_no_other_file_stays() {
     fs::create_dir(&private).unwrap();
     fs::write(private.join("ledger-url"), "in use").unwrap();
     let error = init_in(folder.path(), "--ledger postgres").unwrap_err();
-    assert!(matches!(error, InitError::SecretExists(_)), "{error}");
+    assert!(matches!(error, InitError::SecretDiffers(_)), "{error}");
     assert_eq!([names_in(folder.path()), names_in(&private)], [["private"], ["ledger-url"]]);
     assert_eq!(fs::read_to_string(private.join("ledger-url")).unwrap(), "in use");
 }

@@ -1,6 +1,10 @@
 //! Each new file has a `key_secret` and names the caller, but no stored key gets another id.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use clap::Parser;
 
@@ -9,18 +13,77 @@ use super::{
     adding::{JSON, follow},
     recipes::{load, talk},
 };
-use crate::init::run;
+use crate::init::{InitError, run};
 
 const KEYS: &str = "--upstream http://127.0.0.1:9000 --path /pay --caller X-Api-Key";
 
+const ZOOKEEPER: &str = "--ledger zookeeper --store a:2181,b:2181,c:2181";
+
 /// Runs `init` in the `folder`. Returns the file, and what is printed.
 fn init_in(folder: &Path, name: &str, flags: &str) -> (String, String) {
+    try_in(folder, name, flags).unwrap()
+}
+
+fn try_in(folder: &Path, name: &str, flags: &str) -> Result<(String, String), InitError> {
     let file = folder.join(name);
     let words = ["init", "--config", file.to_str().unwrap()];
     let words = words.into_iter().chain(flags.split_whitespace());
     let arguments = Command::try_parse_from(words).unwrap().init;
-    let printed = run(&arguments, folder, &BTreeMap::new(), &|_| None, &|| false).unwrap();
-    (fs::read_to_string(file).unwrap(), printed)
+    let printed = run(&arguments, folder, &BTreeMap::new(), &|_| None, &|| false)?;
+    Ok((fs::read_to_string(file).unwrap(), printed))
+}
+
+fn secrets_in(folder: &Path) -> BTreeMap<PathBuf, String> {
+    let paths = folder.join("private").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read_to_string(path).unwrap())).collect()
+}
+
+#[test]
+fn a_deleted_file_is_written_again_with_its_secrets() {
+    for options in [
+        "",
+        ZOOKEEPER,
+        &format!("{ZOOKEEPER} --production --heap 512MiB --shadow"),
+        &format!("{ZOOKEEPER} --for helm"),
+        &format!("{ZOOKEEPER} --for docker"),
+        "--ledger postgres --store postgres://me:horse@db/a",
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let flags = format!("{} {options}", KEYS.replace("127.0.0.1", "api"));
+        let (first, printed) = init_in(folder.path(), "a.yaml", &flags);
+        assert!(!printed.contains("already has"), "{printed}");
+        let secrets = secrets_in(folder.path());
+        fs::remove_file(folder.path().join("a.yaml")).unwrap();
+
+        let (second, printed) = init_in(folder.path(), "a.yaml", &flags);
+
+        assert_eq!((second, &secrets_in(folder.path())), (first, &secrets));
+        assert!(printed.contains("private already has: key-secret"), "{printed}");
+        let mut values = secrets.values().map(|it| it.trim()).filter(|it| *it != "*");
+        assert!(!values.any(|value| printed.contains(value)), "{printed}");
+    }
+}
+
+#[test]
+fn secrets_that_may_be_those_of_another_file_are_not_used() {
+    let changes: [fn(&Path) -> std::io::Result<()>; 3] = [
+        |folder| fs::write(folder.join("other.YML"), ""),
+        |folder| fs::write(folder.join("private/more"), ""),
+        |folder| fs::remove_file(folder.join("private/key-secret")),
+    ];
+    for change in changes {
+        let (folder, flags) = (tempfile::tempdir().unwrap(), format!("{KEYS} {ZOOKEEPER}"));
+        init_in(folder.path(), "a.yaml", &flags);
+        fs::remove_file(folder.path().join("a.yaml")).unwrap();
+        change(folder.path()).unwrap();
+        let secrets = secrets_in(folder.path());
+
+        let error = try_in(folder.path(), "a.yaml", &flags).unwrap_err();
+
+        assert!(matches!(error, InitError::SecretExists(_)), "{error}");
+        assert_eq!(secrets_in(folder.path()), secrets);
+        assert!(!folder.path().join("a.yaml").exists());
+    }
 }
 
 #[test]
