@@ -89,6 +89,7 @@ impl Draft<'_> {
             self.note(BEFORE_PROTECTION);
         } else if kind == Kind::Webhook {
             self.recipe = keys::webhook(self, upstream)?.webhook(self.arguments.site());
+            keys::event_id(self)?;
         } else {
             self.with_keys(upstream)?;
         }

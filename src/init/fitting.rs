@@ -49,7 +49,7 @@ pub(super) fn mistake(kind: Kind, arguments: &Init, has_api: bool) -> Option<Str
         ("--caller", arguments.caller.is_some(), &[Keys, Order, Form, Watch]),
         (verifier.unwrap_or_default(), verifier.is_some(), &[Keys, Order, Watch]),
         ("--webhook", arguments.webhook.is_some(), &[Webhook]),
-        ("--key-from", !arguments.key_from.is_empty(), &[Order, StripeOrder]),
+        ("--key-from", !arguments.key_from.is_empty(), &[Order, StripeOrder, Webhook]),
         ("--openapi", has_api, &[Keys]),
         ("--key", !arguments.api.key.is_empty(), &[Keys]),
         ("--receipts", outcome.receipts, &[Keys]),

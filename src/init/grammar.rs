@@ -31,7 +31,7 @@ pub(super) fn any(_: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// `FIELD=VALUE|VALUE`, with commas between several. The reader knows all good statuses.
+/// `FIELD=VALUE|VALUE`, also after `STATUS:`, with commas between several. The reader knows all good statuses.
 pub(super) fn decline(answer: &str) -> Result<(), String> {
     for (field, values) in unpaid::conditions(answer) {
         let rooted = field.strip_prefix('$').unwrap_or(field);

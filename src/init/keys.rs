@@ -29,6 +29,13 @@ const CALLER: Question<'_> = Question {
     example: "X-Api-Key",
 };
 
+const EVENT_ID: Question<'_> = Question {
+    text: "Where is the event's id?",
+    flag: "--key-from",
+    grammar: grammar::source,
+    example: "/id",
+};
+
 const SENDER: Question<'_> = Question {
     text: "\
 Who sends the events?
@@ -242,18 +249,41 @@ pub(super) fn webhook(draft: &mut Draft<'_>, upstream: String) -> Result<FirstCo
     let path = path::read(&question, arguments.first_path(), ask, |path| {
         mistake(draft, [&upstream, path, CALLER.example], None)
     })?;
-    if sender == "unverified" {
+    let has_id = !arguments.key_from.is_empty();
+    if sender == "unverified" && !has_id {
         draft.note(
             "adjust `key` in the file to your sender; docs/use-cases/webhooks.md has recipes",
         );
-    } else {
+    } else if sender != "unverified" {
         draft
             .note(&format!("set {} to the sender's signing secret", FirstVerifier::WEBHOOK_SECRET));
     }
     if sender == "hmac" {
-        draft.note("adjust `signature` and `key` in the file to your sender");
+        let settings = if has_id { "`signature`" } else { "`signature` and `key`" };
+        draft.note(&format!("adjust {settings} in the file to your sender"));
     }
     Ok(FirstConfig { upstream, path, caller: sender })
+}
+
+/// Takes the event's id from `--key-from`. Without that flag, the sender's usual place applies.
+pub(super) fn event_id(draft: &mut Draft<'_>) -> Result<(), InitError> {
+    let given = draft.arguments.key_from.join(",");
+    if given.is_empty() {
+        return Ok(());
+    }
+    draft.put(&EVENT_ID, Some(&given), |recipe, answer| {
+        let parts = answer.split(',').map(typed::source).collect::<Result<Vec<_>, _>>()?;
+        if parts.iter().any(|it| it == NONE || it.starts_with("header:")) {
+            return Err(
+                "name a field of the event, like `/id`; for an id in a header, leave this flag \
+                        out, and write `header: NAME` in place of the route's `key`"
+                    .to_owned(),
+            );
+        }
+        recipe.set_event_key(&parts);
+        Ok(())
+    })?;
+    Ok(())
 }
 
 /// Leaves the verifier in the `draft`.

@@ -25,7 +25,7 @@ Which statuses prove that nothing was paid? After those, the order can be paid a
 So never name one that can also follow a provider's timeout, or a payment that the buyer can still
 finish, like one with 3-D Secure. Commas separate several.
   402               a status
-  /status=declined  a field in the JSON of a 200
+  /status=declined  a field in the JSON of a 200; for another status, write `400:/status=declined`
   none              only the header `Nothing-Paid: true`, which also counts with any other answer
 Which applies?",
     flag: "--decline",
@@ -69,10 +69,13 @@ pub(super) fn complete(
 }
 
 fn note(draft: &mut Draft<'_>, unpaid: &Unpaid) {
-    if !unpaid.fields.is_empty() {
-        let fields: Vec<_> =
-            unpaid.fields.iter().map(|(at, it)| visible(&format!("`{at}` is `{it}`"))).collect();
-        draft.note(&format!("a 2xx frees its order if {}; `init` has seen no response, so give a real decline and a \
+    for group in Vec::from_iter(&unpaid.fields).chunk_by(|one, next| one.status == next.status) {
+        let status = &group[0].status;
+        let fields: Vec<_> = group
+            .iter()
+            .map(|it| visible(&format!("`{}` is `{}`", it.pointer, it.value)))
+            .collect();
+        draft.note(&format!("a {status} frees its order if {}; `init` has seen no response, so give a real decline and a \
              real success to `try --response`", fields.join(", or if ")));
     }
     for status in DOUBTFUL.iter().filter(|it| unpaid.statuses.contains(it)) {

@@ -17,9 +17,20 @@ use super::{
 #[derive(Default)]
 pub(super) struct Unpaid {
     pub(super) statuses: BTreeSet<u16>,
-    /// Each is a JSON pointer into a 2xx, and its value.
-    pub(super) fields: BTreeSet<(String, String)>,
+    pub(super) fields: BTreeSet<Field>,
 }
+
+/// A value in the JSON of a response.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Field {
+    /// Like `400`, or [`SUCCESSES`].
+    pub(super) status: String,
+    pub(super) pointer: String,
+    pub(super) value: String,
+}
+
+/// The statuses of a field that names none.
+const SUCCESSES: &str = "2xx";
 
 /// Parts of the states of a payment that has not ended.
 const OPEN: [&str; 7] = [
@@ -47,7 +58,9 @@ impl Unpaid {
         for item in split(answer, &[","]).into_iter().filter(|_| answer != NONE) {
             match condition(item) {
                 Some((field, values)) => {
-                    self.add_field(field, values).map_err(|it| visible(&it))?;
+                    let (status, field) = split_status(field);
+                    self.add_field(&read_status(status)?, field, values)
+                        .map_err(|it| visible(&it))?;
                 }
                 None => self.add_statuses(item)?,
             }
@@ -57,7 +70,7 @@ impl Unpaid {
 
     /// The conditions of `response_rules`.
     pub(super) fn rules(&self) -> impl Iterator<Item = String> {
-        self.fields.iter().map(|(field, value)| rule(field, value))
+        self.fields.iter().map(Field::rule)
     }
 
     /// Takes `400 or 402`, `400/402` and `HTTP 402 Payment Required`.
@@ -81,25 +94,18 @@ impl Unpaid {
     }
 
     fn add_status(&mut self, status: u16) -> Result<(), String> {
-        match status {
-            // A timeout, a conflict with a running payment, a failed provider, or a client that has hung up.
-            408 | 409 | 423 | 424 | 499..=599 => Err(format!(
-                "a {status} can follow a payment, so it must not free the order; name another status, \
-                 or write `none`"
-            )),
-            400..499 => {
-                self.statuses.insert(status);
-                Ok(())
-            }
-            200..400 => Err(format!(
+        check_status(status)?;
+        if status < 400 {
+            return Err(format!(
                 "a {status} can also be a success; name a field of its JSON, like `/status=declined`, \
                  or write `none`"
-            )),
-            _ => Err(format!("{status} is not a status; {RIGHT}")),
+            ));
         }
+        self.statuses.insert(status);
+        Ok(())
     }
 
-    fn add_field(&mut self, field: &str, values: Vec<&str>) -> Result<(), String> {
+    fn add_field(&mut self, status: &str, field: &str, values: Vec<&str>) -> Result<(), String> {
         let pointers = pointers(field)?;
         let is_status =
             |it: &str| it.trim().parse::<u16>().is_ok_and(|it| (400..600).contains(&it));
@@ -107,22 +113,74 @@ impl Unpaid {
         let has_word = values.iter().any(|it| it.trim().parse::<u64>().is_err());
         if values.iter().any(|it| is_status(it)) && (has_word || !field.starts_with('/')) {
             return Err(
-                "a status has no field; write it alone, like `/status=declined, 402`".into()
+                "a status has no field; write it alone, like `/status=declined, 402`, or before a field, \
+                 like `400:/message=declined`".into()
             );
         }
         for value in values {
             for value in spellings(value)? {
-                check_state(&pointers[0], &value)?;
-                self.fields.extend(pointers.iter().map(|it| (it.clone(), value.clone())));
+                let at = |pointer: &String| Field {
+                    status: status.to_owned(),
+                    pointer: pointer.clone(),
+                    value: value.clone(),
+                };
+                check_state(&at(&pointers[0]))?;
+                self.fields.extend(pointers.iter().map(at));
             }
         }
         Ok(())
     }
 }
 
-/// Each field of an answer with its values, as they were typed.
+// === impl Field ===
+
+impl Field {
+    fn rule(&self) -> String {
+        let Self { status, pointer, value } = self;
+        format!("status: {status}, body: {{ {}: {} }}", literal(pointer), literal(value))
+    }
+}
+
+/// Splits `400:/message` into its status and its field.
+fn split_status(field: &str) -> (&str, &str) {
+    let is_status = |text: &str| {
+        text.starts_with(|it: char| it.is_ascii_digit())
+            && text.chars().all(|it| it.is_ascii_digit() || "xX".contains(it))
+    };
+    let parts =
+        field.split_once(':').map(|(status, field)| (status.trim(), typed::unquoted(field)));
+    parts.filter(|(status, _)| is_status(status)).unwrap_or((SUCCESSES, field))
+}
+
+/// Reads the status before a field.
+fn read_status(text: &str) -> Result<String, String> {
+    if text.eq_ignore_ascii_case(SUCCESSES) {
+        return Ok(SUCCESSES.to_owned());
+    }
+    let status = text.parse().map_err(|_| {
+        format!("`{text}` is not one status; name the exact one of a decline, like `400:/message=declined`")
+    })?;
+    check_status(status)?;
+    Ok(status.to_string())
+}
+
+/// Refuses a status that never proves that nothing was paid, whatever its body says.
+fn check_status(status: u16) -> Result<(), String> {
+    match status {
+        // A timeout, a conflict with a running payment, a failed provider, or a client that has hung up.
+        408 | 409 | 423 | 424 | 499..=599 => Err(format!(
+            "a {status} can follow a payment, so it must not free the order; name another status, \
+             or write `none`"
+        )),
+        200..499 => Ok(()),
+        _ => Err(format!("{status} is not a status; {RIGHT}")),
+    }
+}
+
+/// Each field of an answer with its values and without its status, as they were typed.
 pub(super) fn conditions(answer: &str) -> impl Iterator<Item = (&str, Vec<&str>)> {
-    split(answer, &[","]).into_iter().filter_map(condition)
+    let conditions = split(answer, &[","]).into_iter().filter_map(condition);
+    conditions.map(|(field, values)| (split_status(field).1, values))
 }
 
 fn condition(item: &str) -> Option<(&str, Vec<&str>)> {
@@ -190,11 +248,7 @@ fn spellings(text: &str) -> Result<Vec<String>, String> {
     Ok([value.to_owned()].into_iter().chain(json).collect())
 }
 
-fn rule(pointer: &str, value: &str) -> String {
-    format!("status: 2xx, body: {{ {}: {} }}", literal(pointer), literal(value))
-}
-
-fn check_state(pointer: &str, value: &str) -> Result<(), String> {
+fn check_state(field @ Field { pointer, value, .. }: &Field) -> Result<(), String> {
     let lower = value.to_lowercase();
     if OPEN.iter().any(|word| lower.contains(word)) {
         return Err(format!(
@@ -207,7 +261,7 @@ fn check_state(pointer: &str, value: &str) -> Result<(), String> {
             "that describes a success, so it would free each paid order; name what only a decline \
              has, like `/status=declined` or `/paid=false`; if your API really declines that way, \
              leave it out here, and add `- {{ {}, then: release }}` to the route's `response_rules`",
-            rule(pointer, value)
+            field.rule()
         ));
     }
     Ok(())

@@ -256,8 +256,14 @@ impl Recipe {
     }
 
     pub(crate) fn set_order_key(&mut self, parts: &[String]) {
-        let from = if let [only] = parts { literal(only.trim()) } else { list(parts) };
-        self.set("key", &format!("{{ from: {from}, client_key: ignore }}"));
+        self.set("key", &format!("{{ from: {}, client_key: ignore }}", key_sources(parts)));
+    }
+
+    pub(crate) fn set_event_key(&mut self, parts: &[String]) {
+        if self.get("key").is_some() {
+            self.remove("key");
+        }
+        self.add_after("verifier", &format!("key: {{ from: {} }}", key_sources(parts)));
     }
 
     /// The references of the route that is named like its upstream, or else of the first route.
@@ -372,4 +378,8 @@ fn route_name(path: &str) -> &str {
     let is_free = !matches!(last, "" | "everything-else" | "null" | "Null" | "NULL")
         && !last.starts_with('-');
     if is_name && is_free && last.len() <= 64 { last } else { "protected" }
+}
+
+fn key_sources(parts: &[String]) -> String {
+    if let [only] = parts { literal(only.trim()) } else { list(parts) }
 }

@@ -48,6 +48,32 @@ pub(super) fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
+fn a_decline_can_be_a_field_of_any_status_that_cannot_follow_a_payment() {
+    let declining = |answer: &str| typed(&format!("{ORDER} --decline {answer}"), &[]);
+    let text = declining("400:/message=declined|refused,/s=no,402");
+    assert_has(
+        &text,
+        &[
+            "{ status: 400, body: { /message: declined }, then: release }",
+            "{ status: 400, body: { /message: refused }, then: release }",
+            "{ status: 2xx, body: { /s: ",
+            "a 400 frees its order if `/message` is `declined`, or if",
+        ],
+    );
+    assert!(!text.contains(r#""400": release"#), "{text}");
+    for (answer, error) in [
+        ("500:/message=declined", "a 500 can follow a payment"),
+        ("409:/message=declined", "a 409 can follow a payment"),
+        ("4xx:/message=declined", "`4xx` is not one status"),
+        ("40:/message=declined", "40 is not a status"),
+        ("400:/state=pending", "can still succeed"),
+        ("200:/status=succeeded", "describes a success"),
+    ] {
+        assert_has(&declining(answer), &["--decline: ", error]);
+    }
+}
+
+#[test]
 fn a_decline_is_understood_in_each_usual_notation() {
     for (answers, wanted) in [
         (&["402", "'402'", "HTTP 402", "402 Payment Required", "402.", "“402”"][..], "402"),
@@ -77,7 +103,7 @@ fn a_decline_is_understood_in_each_usual_notation() {
         for answer in answers {
             let unpaid =
                 Unpaid::default().with(answer).unwrap_or_else(|it| panic!("{answer}: {it}"));
-            let fields = unpaid.fields.iter().map(|(at, value)| format!("{at}={value}"));
+            let fields = unpaid.fields.iter().map(|it| format!("{}={}", it.pointer, it.value));
             let all: Vec<_> = unpaid.statuses.iter().map(u16::to_string).chain(fields).collect();
             assert_eq!(all.join(" "), wanted, "{answer}");
         }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::Path};
 use oncegate_ledger::conflict::joined;
 use serde_json::json;
 
+use super::init;
 use crate::{
     config::{SENDERS, Setup, render_errors, render_warnings},
     init::recipe::{FirstConfig, FirstSite},
@@ -39,6 +40,20 @@ fn the_defaults_cause_no_warnings_and_show_in_the_effective_configuration() {
         assert!(!text.contains("c2VjcmV0"));
         let again = load(&text.replace("<hidden>", "${WEBHOOK_SECRET}")).unwrap();
         assert_eq!(again.config.routes, setup.config.routes);
+    }
+}
+
+#[test]
+fn key_from_names_the_id_of_an_event() {
+    for sender in SENDERS {
+        let with =
+            |source| init(&format!("--webhook {sender} --path /in --key-from {source}"), &[]);
+        let text = with("/event/id,optional:/try");
+        let keys: Vec<_> = text.lines().filter(|line| line.contains(" key: ")).collect();
+        assert_eq!(keys, [r#"      key: { from: [/event/id, "optional:/try"] }"#], "{text}");
+        for wrong in ["id", "header:X-Id", "path:event"] {
+            assert!(with(wrong).starts_with("--key-from: "), "{}", with(wrong));
+        }
     }
 }
 
