@@ -118,17 +118,20 @@ pub(super) enum Command {
     },
     /// Let a running gateway reload its configuration file, and print its verdict.
     ///
-    /// Needs the role `decider`. Takes the token from the environment variable `ONCEGATE_ADMIN_TOKEN`,
-    /// or else from the file that `ONCEGATE_ADMIN_TOKEN_FILE` names.
+    /// Needs the role `decider`. Finds the gateway and the token like `oncegate keys`.
     ///
     /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't respond, 2 if
     /// the command line is wrong.
     Reload(Reload),
     /// List and show keys, and decide about keys with an unknown outcome.
     ///
-    /// All commands except `path` call the API on a gateway's admin address. They take an operator's
-    /// token from the environment variable `ONCEGATE_ADMIN_TOKEN`, or else from the file that
+    /// All commands except `path` and `rebind` call the API on a gateway's admin address. They take an
+    /// operator's token from the environment variable `ONCEGATE_ADMIN_TOKEN`, or else from the file that
     /// `ONCEGATE_ADMIN_TOKEN_FILE` names.
+    ///
+    /// Without these, they use the token in the configuration file, if it has exactly one. Without
+    /// `--admin`, they use its admin address. Unless `--config` names the file, that address must be on
+    /// loopback or `0.0.0.0`, and the file's token goes to no other address.
     ///
     /// Exits with 0 on success, 1 if the gateway refuses, finds nothing or doesn't respond, 2 if
     /// the command line is wrong. `find` has exit codes of its own.

@@ -156,9 +156,15 @@ pub(super) fn print(text: impl Display) -> Exit {
 }
 
 pub(super) fn health(address: &AdminAddress, excludes_ledger: bool) -> Exit {
-    match address.tls() {
-        Ok(tls) => with_runtime(admin::check_health(&address.admin, tls, excludes_ledger)),
-        Err(text) => misused(text),
+    let target = match address.find() {
+        Ok(target) => target,
+        Err(text) => return misused(text),
+    };
+    let checked = run_to_end(admin::check_health(&target.url, target.tls, excludes_ledger));
+    match (checked, target.why_usual) {
+        (Ok(()), _) => Exit::Success,
+        (Err(error), None) => failed(error),
+        (Err(error), Some(reason)) => failed(format_args!("{error}\nnote: {reason}")),
     }
 }
 

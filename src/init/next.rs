@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -18,7 +18,7 @@ use super::{
     shadow,
     shell::shell_word,
 };
-use crate::config::Setup;
+use crate::config::{DEFAULT_FILE, Setup, on_this_machine};
 
 const TEST_HEALTH: &str = "the health check, because a failing one refuses all payments";
 
@@ -50,7 +50,9 @@ pub(super) struct Next {
     /// The file on this machine, also if the gateway runs in a container.
     written: String,
     start: Start,
-    /// The option that names another admin address than the usual one, or nothing.
+    /// The option that names the file, unless commands find it by themselves.
+    config: String,
+    /// The option with which an operator's command finds the gateway, or nothing.
     admin: String,
     target: Option<Target>,
 }
@@ -60,7 +62,6 @@ pub(super) struct Next {
 impl Next {
     pub(super) fn new(arguments: &Init, kind: Option<Kind>, is_live: Option<bool>) -> Self {
         let (file, target) = (arguments.config.as_path(), arguments.target);
-        let admin = arguments.addresses.admin;
         let start = match kind {
             _ if is_live == Some(true) => Start::Shadow,
             _ if is_live == Some(false) => Start::Ready,
@@ -68,21 +69,34 @@ impl Next {
             Some(kind) if kind.is_provider() => Start::Ready,
             Some(_) | None => Start::OwnApi,
         };
-        Self {
+        let read = target.map_or(file, |_| Path::new(Target::FILE));
+        let quoted = shell_word(&read.to_string_lossy());
+        let is_default = read == Path::new(DEFAULT_FILE);
+        let config = if is_default { String::new() } else { format!(" --config {quoted}") };
+        let next = Self {
             program: target.map_or_else(|| shell_word(&program()), |it| it.program().to_owned()),
-            file: shell_word(&target.map_or(file, |_| Path::new(Target::FILE)).to_string_lossy()),
+            file: quoted,
             private: file.with_file_name(FirstStore::PRIVATE),
             written: shell_word(&file.to_string_lossy()),
             start,
-            admin: admin.map_or_default(admin_option),
+            config,
+            admin: String::new(),
             target,
-        }
+        };
+        next.with_admin(arguments.addresses.admin.unwrap_or(USUAL_ADMIN))
     }
 
     /// Lets the commands reach a gateway whose file has this admin address.
     pub(super) fn with_admin(self, address: SocketAddr) -> Self {
-        let is_usual = on_this_machine(address) == USUAL_ADMIN;
-        Self { admin: if is_usual { String::new() } else { admin_option(address) }, ..self }
+        let address = on_this_machine(address);
+        let admin = match self.target {
+            // A container has the token in a variable.
+            Some(_) if address == USUAL_ADMIN => String::new(),
+            Some(_) => format!(" --admin {}", shell_word(&format!("http://{address}"))),
+            None if address.ip().is_loopback() => self.config.clone(),
+            None => format!(" --config {}", self.file),
+        };
+        Self { admin, ..self }
     }
 
     pub(super) fn is_shadow(&self) -> bool {
@@ -117,7 +131,7 @@ impl Next {
 
     /// The steps for any other file on this machine. Their first sentence has the result.
     pub(super) fn after_writing(&self, site: FirstSite<'_>) -> Printout {
-        let (Self { program, file, .. }, private) = (self, self.private.display());
+        let (Self { program, file, config, .. }, private) = (self, self.private.display());
         let secrets = if site.store.is_some() {
             format!("its secrets into {private}; back them up, and give each gateway a copy")
         } else if site.has_key_secret() {
@@ -134,15 +148,11 @@ impl Next {
             "wrote {file}, and {secrets}
 {CREATE_LEDGER}, {check}and start the gateway:
 
-  {program} ledger init --config {file}
-{doctor}  {program} serve --config {file}
+  {program} ledger init{config}
+{doctor}  {program} serve{config}
 
-an operator's commands need the token:
-
-  {}
-
-{}",
-            self.export_token(),
+{}{}",
+            self.console_token(),
             self.last()
         );
         Printout { steps, ..Printout::default() }
@@ -150,7 +160,7 @@ an operator's commands need the token:
 
     /// The steps for a file of `--production` on this machine, which says what `setup` has.
     pub(super) fn for_production(&self, setup: &Setup) -> Printout {
-        let (Self { program, file, .. }, private) = (self, self.private.display());
+        let (Self { program, file, config, .. }, private) = (self, self.private.display());
         let mut variables = String::new();
         for (name, address) in [("LISTEN", setup.listen.address), ("ADMIN", setup.admin.address)] {
             if address.ip().is_loopback() {
@@ -161,7 +171,7 @@ an operator's commands need the token:
             String::new()
         } else {
             format!(
-                "to let other machines connect, start it as `{variables}{program} serve --config {file}`\n"
+                "to let other machines connect, start it as `{variables}{program} serve{config}`\n"
             )
         };
         let result = format!(
@@ -170,18 +180,17 @@ an operator's commands need the token:
         let steps = format!(
             "create the ledger once, check the servers, and start each gateway:
 
-  {program} ledger init --config {file}
-  {program} doctor --config {file}
-  {program} serve --config {file}
+  {program} ledger init{config}
+  {program} doctor{config}
+  {program} serve{config}
 
-{open}Prometheus reads /metrics at the admin address without a token; an operator's commands need one:
+{open}Prometheus reads /metrics at the admin address without a token; an operator's commands find theirs in the file:
 
   {}
-  {}
 
-{}",
-            self.export_token(),
+{}{}",
             self.unknown_keys(),
+            self.console_token(),
             self.last()
         );
         Printout { result, steps, ..Printout::default() }
@@ -202,9 +211,9 @@ an operator's commands need the token:
         )
     }
 
-    fn export_token(&self) -> String {
-        let token = shell_word(&self.private.join(FirstStore::ADMIN_TOKEN).to_string_lossy());
-        format!("export ONCEGATE_ADMIN_TOKEN_FILE={token}")
+    fn console_token(&self) -> String {
+        let token = self.private.join(FirstStore::ADMIN_TOKEN);
+        format!("the console at the admin address asks for the token in {}\n\n", token.display())
     }
 
     fn unknown_keys(&self) -> String {
@@ -218,7 +227,7 @@ an operator's commands need the token:
     }
 
     fn doctor(&self) -> String {
-        format!("{} doctor --config {}", self.program, self.file)
+        format!("{} doctor{}", self.program, self.config)
     }
 
     pub(super) fn after_edits(
@@ -227,7 +236,7 @@ an operator's commands need the token:
         site: FirstSite<'_>,
         mut notes: String,
     ) -> String {
-        let Self { program, file, admin, .. } = self;
+        let Self { program, file, config, admin, .. } = self;
         let mut steps = addition.edits.clone();
         let word = |path: &Path| shell_word(&path.to_string_lossy());
         let secrets = addition.secrets.iter().map(|name| self.private.join(name));
@@ -245,10 +254,7 @@ an operator's commands need the token:
         if site.health.is_some() {
             steps.push(format!("Test {TEST_HEALTH}:\n\n  {}\n", self.doctor()));
         }
-        let mut check = format!("{program} check --config {file}");
-        if addition.has_token {
-            check = format!("{}\n  {check}", self.export_token());
-        }
+        let check = format!("{program} check{config}");
         steps.push(if addition.needs_restart {
             format!("Check the file. Then stop each gateway, and start it with the new variable:\n\n  {check}\n")
         } else {
@@ -275,7 +281,7 @@ an operator's commands need the token:
     }
 
     pub(super) fn last(&self) -> String {
-        let Self { program, file, .. } = self;
+        let Self { program, config, .. } = self;
         if self.is_shadow() {
             return shadow::steps_for_file(&self.report(), &self.written, self.target);
         }
@@ -290,22 +296,9 @@ an operator's commands need the token:
         format!(
             "to see which duplicates it stops, save a real request or its curl command as pay.http, and run:
 
-  {program} try --config {file} --request {input}pay.http
+  {program} try{config} --request {input}pay.http
 "
         )
-    }
-}
-
-fn admin_option(address: SocketAddr) -> String {
-    format!(" --admin {}", shell_word(&format!("http://{}", on_this_machine(address))))
-}
-
-/// Where a command reaches a gateway that listens on `address`.
-fn on_this_machine(address: SocketAddr) -> SocketAddr {
-    match (address.ip().is_unspecified(), address.is_ipv4()) {
-        (false, _) => address,
-        (true, true) => (Ipv4Addr::LOCALHOST, address.port()).into(),
-        (true, false) => (Ipv6Addr::LOCALHOST, address.port()).into(),
     }
 }
 

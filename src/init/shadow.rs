@@ -23,7 +23,7 @@ Does your API already take payments?",
 
 /// The first step for a file of `--production` that protects at once.
 pub(super) const FOR_LIVE_API: &str = "\
-if your API already takes payments, start no gateway with this file, except for a rehearsal;
+if your API already takes payments, start no gateway with this file;
 run `init` again with `--shadow` in an empty folder, because a route can't return to shadow mode while it has keys
 (docs/guide/production-checklist.md#begin-in-shadow-mode)
 
@@ -44,7 +44,8 @@ const UNVERIFIED: &str = "your API must keep its own check for good, because sha
                           never verified";
 
 const BEFORE_THE_SWITCH: &str = "\
-before that, read docs/guide/production-checklist.md#switch-to-protection, because a route
+before that, run `oncegate rehearse` in front of a test system, and read
+docs/guide/production-checklist.md#before-you-protect, because a route
 can't return to shadow mode while it has keys; the way back is `mode: retire`
 ";
 
@@ -95,7 +96,7 @@ pub(super) fn steps_for_routes(report: &str) -> String {
 fn steps(state: &str, report: &str, place: &str) -> String {
     format!(
         "{state}, because shadow mode forwards even a duplicate;
-after some days of traffic, see which requests protection would refuse:
+after some days of traffic, see whether each route is ready for protection:
 
   {report}
 

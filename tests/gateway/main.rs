@@ -80,6 +80,7 @@ mod numbers;
 mod oauth;
 mod observe;
 mod openapi;
+mod operator_file;
 mod operators;
 mod order_keys;
 mod order_rules;

@@ -44,7 +44,7 @@ async fn four_commands_protect_two_paths_at_two_gateways_without_an_edit() {
     );
     let printed = succeeds(&home, &init).await;
     let commands: Vec<_> = printed.lines().filter_map(|line| line.strip_prefix("  ")).collect();
-    let [create, doctor, start, export, list, ..] = commands[..] else { panic!("{printed}") };
+    let [create, doctor, start, list, ..] = commands[..] else { panic!("{printed}") };
 
     assert_eq!(serve(&home).exit_code().await, 1, "no gateway creates the ledger");
     succeeds(&home, create).await;
@@ -55,7 +55,7 @@ async fn four_commands_protect_two_paths_at_two_gateways_without_an_edit() {
     for line in examined.lines().filter(|line| line.contains("which doctor can't see")) {
         assert!(subjects.contains(line.split_whitespace().nth(1).unwrap()), "{examined}");
     }
-    assert!(start.ends_with(" serve --config oncegate.yaml"), "{start}");
+    assert!(start.ends_with(" serve"), "{start}");
     let mut gateways = [serve(&home), serve(&home)];
     for gateway in &mut gateways {
         gateway.learn_addresses().await;
@@ -74,10 +74,7 @@ async fn four_commands_protect_two_paths_at_two_gateways_without_an_edit() {
     for path in ["/metrics", "/livez", "/readyz"] {
         assert_eq!(gateways[0].ask_admin(path).await.status, 200, "{path}");
     }
-    let list = format!("{list} --admin http://{}", gateways[0].admin);
-    let (has_succeeded, said) = shell(&home, &list).await;
-    assert!(!has_succeeded && said.contains("ONCEGATE_ADMIN_TOKEN"), "{said}");
-    succeeds(&home, &format!("{export}\n{list}")).await;
+    succeeds(&home, &format!("ADMIN={} {list}", gateways[0].admin)).await;
 
     home.change("root: /dedup ", "root: /typo ");
     assert_eq!(serve(&home).exit_code().await, 1, "a typo starts no gateway");

@@ -38,10 +38,10 @@ pub(super) use self::{
     reload::{Reload, reload},
     report::{Report, report},
 };
-use super::Exit;
+use super::{Exit, address::Target};
 use crate::{
     admin::{
-        ApiClient, ApiError, KeyName, Reply, check_id_to_decide,
+        Advice, ApiClient, ApiError, KeyName, Reply, check_id_to_decide,
         types::{Key, Lookup},
     },
     app,
@@ -179,11 +179,15 @@ fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
 }
 
 fn client(api: &ApiArguments) -> Result<ApiClient, Failed> {
-    let tls = api.address.tls().map_err(Failed::Usage)?;
-    let token = Token::find();
-    ApiClient::new(api.address.admin.clone(), token.read()?.as_ref())
-        .map(|client| client.with_tls(tls).with_fallback(Token::fallback))
-        .map_err(|error| usage(&format!("{}: {error}", token.variable())))
+    let Target { url, tls, why_usual, token } = api.address.find().map_err(Failed::Usage)?;
+    let token = Token::find(token);
+    let advice = Advice {
+        if_unreachable: why_usual.map(|reason| format!("\nnote: {reason}")),
+        if_unauthorized: Some(format!("; {}", token.remedy())),
+    };
+    ApiClient::new(url, token.read()?.as_ref())
+        .map(|client| client.with_tls(tls).with_fallback(Token::fallback).with_advice(advice))
+        .map_err(|error| usage(&format!("{}: {error}", token.source())))
 }
 
 pub(super) fn key_name(name: &Name) -> Result<KeyName, Failed> {
@@ -242,15 +246,13 @@ impl Output {
 impl From<ApiError> for Failed {
     fn from(error: ApiError) -> Self {
         match &error {
-            ApiError::Refused { code, .. } if code == "unauthorized" => {
-                Self::Refused(format!("{error}; {}", Token::find().remedy()))
-            }
             // The API refused the request as invalid, so the command line was wrong.
             ApiError::Refused { status, detail, .. } if status.as_u16() == 400 => {
                 Self::Usage(detail.clone())
             }
             ApiError::Refused { .. }
             | ApiError::NotAsked(_)
+            | ApiError::Advised(_)
             | ApiError::Foreign { .. }
             | ApiError::Unreadable(_) => Self::Refused(Chain(&error).to_string()),
         }

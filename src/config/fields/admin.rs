@@ -7,7 +7,7 @@ use super::{
     verifiers::{CLAIM, CLAIMS},
 };
 
-pub(super) const ADMIN: &[Field] = &[
+pub(in crate::config) const ADMIN: &[Field] = &[
     Field::mandatory("address", ADDRESS, "The IP address and port. Don't make it public."),
     Field::optional(
         "token",

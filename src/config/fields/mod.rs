@@ -16,6 +16,7 @@ use oncegate_core::settings::{
 };
 use oncegate_tower::common;
 
+pub(super) use self::admin::ADMIN;
 use super::model::Log;
 use crate::gateway::proxy;
 
@@ -35,7 +36,7 @@ pub(super) const FILE: &[Field] = &[
     Field::mandatory("listen", Shape::Section(LISTEN), "The address for clients, and its limits."),
     Field::mandatory(
         "admin",
-        Shape::Section(admin::ADMIN),
+        Shape::Section(ADMIN),
         "The address for metrics, health checks and the API for keys.",
     ),
     common::GATEWAY_ID,

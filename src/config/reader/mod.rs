@@ -184,7 +184,7 @@ fn read_admin(admin: &Value<'_>) -> Option<Admin> {
     Some(Admin { address, token: admin.secret("token") })
 }
 
-fn read_address(value: &Value<'_>) -> Option<SocketAddr> {
+pub(super) fn read_address(value: &Value<'_>) -> Option<SocketAddr> {
     let text = value.text()?;
     // No name is looked up, so that a file means the same on every machine.
     let address = match text.split_once(':') {

@@ -49,8 +49,6 @@ pub(crate) struct Addition {
     pub(crate) variables: Vec<(&'static str, String)>,
     /// The edits name a variable, which a reload would not see.
     pub(crate) needs_restart: bool,
-    /// The file reads the token that `init` has made, so the next commands need it.
-    pub(crate) has_token: bool,
     pub(crate) notes: String,
     /// The note about the addresses that resemble a new path.
     pub(crate) refused: String,
@@ -136,8 +134,7 @@ impl<'a> Existing<'a> {
         host: Option<&str>,
         is_shadow: bool,
     ) -> Result<Addition, String> {
-        let has_token = self.text.contains(&site::private(FirstStore::ADMIN_TOKEN));
-        let mut addition = Addition { has_token, ..Addition::default() };
+        let mut addition = Addition::default();
         recipe.remove_others();
         // The new upstream can be the same API, which may count the gateway as a hop.
         let appends = |it: &Upstream| it.rewrite.forwarding == Forwarding::Append;

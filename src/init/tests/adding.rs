@@ -108,7 +108,7 @@ fn a_file_can_grow_from_watching_to_keys_to_a_provider_and_its_webhook() {
     talk(&file, &format!("--recipe watch {KEYS}"), &[]).1.unwrap();
     for (recipe, wanted) in [
         ("keys --path /v1/charges --caller X-Apikey", "delete the route `charges`"),
-        ("stripe", " reload\n"),
+        ("stripe", " reload --config "),
         ("webhook --webhook stripe --path /hooks", "start it with the new variable"),
     ] {
         let printed = talk(&file, &format!("--recipe {recipe}"), &[]).1.unwrap();

@@ -117,7 +117,7 @@ fn listen_and_admin_reach_the_file_or_are_refused() {
         ("--listen 81 --admin [::1]:91", &["address: 127.0.0.1:81 ", "address: \"[::1]:91\""][..]),
         ("--admin 91 --ledger etcd --store a:1 --allow ledger-auth", &["${ADMIN:-127.0.0.1:91}"]),
         ("--listen 0.0.0.0:81", &["address: 0.0.0.0:81 }", "trusts no proxy"]),
-        ("--admin 91 --recipe watch", &["report --admin ", "http://127.0.0.1:91"]),
+        ("--admin 91 --recipe watch", &["report --config ", "address: 127.0.0.1:91,"]),
         ("--listen 81 --for docker", &["--publish 127.0.0.1:81:81"]),
         ("--listen 81 --for helm", &["--listen: has no use"]),
         ("--admin 91 --for docker", &["--admin: the image's health check"]),

@@ -61,7 +61,7 @@ fn several_paths_with_an_order_come_with_the_note_about_refunds() {
 }
 
 #[test]
-fn the_steps_for_a_new_path_reach_the_admin_address_of_the_file() {
+fn the_steps_for_a_new_path_name_the_file_that_has_the_admin_address() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("new.yaml");
     talk(&file, &format!("{API} {KEYS} --admin 0.0.0.0:9191"), &[]).1.unwrap();
@@ -69,8 +69,8 @@ fn the_steps_for_a_new_path_reach_the_admin_address_of_the_file() {
     let flags = format!("{} --shadow", KEYS.replace("/pay", "/payouts"));
     let steps = talk(&file, &flags, &[]).1.unwrap();
 
-    let admin = "--admin http://127.0.0.1:9191";
-    assert_has(&steps, &[&format!("reload {admin}"), &format!("report {admin}")]);
+    let config = format!("--config {}\n", file.display());
+    assert_has(&steps, &[&format!("reload {config}"), &format!("report {config}")]);
 }
 
 #[test]

@@ -30,7 +30,7 @@ fn each_shared_ledger_gets_an_operator_whose_address_can_be_open() {
             (fs::read_to_string(&file).unwrap(), fs::read_to_string(&token).unwrap());
         assert_has(
             &printed,
-            &["ledger init --config", "export ONCEGATE_ADMIN_TOKEN_FILE=", NO_ORDER],
+            &["ledger init --config", "keys list --state unknown --config", NO_ORDER],
         );
         assert!(!printed.contains("ledger.id") && !printed.contains("warning"), "{printed}");
         assert!(!printed.contains(secret.trim()) && !text.contains(secret.trim()));

@@ -140,11 +140,11 @@ fn an_edit_that_finds_nothing_is_an_error() {
 
 #[test]
 fn the_last_step_is_to_try_the_file_or_to_read_the_report() {
-    for (recipe, last) in [("keys", "--request pay.http\n"), ("watch", " report\n")] {
+    for (recipe, last) in [("keys", "--request pay.http"), ("watch", " report --config ")] {
         let folder = tempfile::tempdir().unwrap();
         let flags = format!("--recipe {recipe} {API} --path /pay --caller X-Apikey");
         let printed = talk(&folder.path().join("new.yaml"), &flags, &[]).1.unwrap();
-        assert!(printed.ends_with(last), "{printed}");
+        assert!(printed.lines().last().unwrap().contains(last), "{printed}");
     }
 }
 

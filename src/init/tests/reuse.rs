@@ -56,7 +56,10 @@ fn a_claim_is_enough_for_each_kind_of_verifier_and_each_recipe() {
 
         assert_eq!((&*verifier, load(&file.path).verifiers.len()), ("shops", 1), "{printed}");
         assert!(printed.contains("uses the file's verifier `shops`\n"), "{printed}");
-        assert!(printed.contains(" reload\n") && !printed.contains("CLIENT_SECRET"), "{printed}");
+        assert!(
+            printed.contains(" reload --config ") && !printed.contains("CLIENT_SECRET"),
+            "{printed}"
+        );
     }
 }
 

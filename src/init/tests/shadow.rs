@@ -71,7 +71,7 @@ fn assert_begins_in_shadow_mode(flags: &str) {
     let [_, _, protecting] = init(flags, &[]);
     let [_, printed, watching] = init(&format!("{flags} --shadow"), &[]);
     assert_only_modes_differ(&protecting, &watching);
-    assert_has(&printed, &["nothing is protected yet", SWITCH, "#switch-to-protection"]);
+    assert_has(&printed, &["nothing is protected yet", SWITCH, "#before-you-protect"]);
     assert!(!printed.contains("--shadow") && !printed.contains("pay.http"), "{printed}");
 }
 
