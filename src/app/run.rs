@@ -38,6 +38,8 @@ use crate::{
 ///
 /// Calls `started` when the gateway accepts requests. Call this once per process, within a runtime,
 /// because logs and metrics are global.
+///
+/// A gateway without a `file` is no service: it never reloads, is never replaced, and tells systemd nothing.
 pub(crate) async fn serve(
     config: Setup,
     file: Option<&Path>,
@@ -69,7 +71,7 @@ pub(crate) async fn serve(
     background.extend(following.map(tokio::spawn));
     let gateway_id = config.plan().new_gateway_id();
     let (tracer, exporter) = spans::start(&config, &gateway_id)?;
-    if predecessor.is_none() {
+    if predecessor.is_none() && file.is_some() {
         // Not later, because a ledger can take long, and systemd would give up.
         notify("READY=1");
     }
@@ -124,7 +126,7 @@ pub(crate) async fn serve(
         until_stopped(&mut signals, &mut successor, &mut running, file, reloads).await;
     // Closes the sockets here, and ends a new process that has not taken over.
     drop(successor);
-    refuse_more(is_replaced, &listener, &running.readiness);
+    refuse_more(is_replaced, file.is_some(), &listener, &running.readiness);
     let (limits, ledger) = (running.config.plan().deadlines(), Arc::clone(&running.ledger));
     let unfinished = Unfinished { workers, arbiter, tally, ledger, buffered, limits };
     let losses = unfinished.finish(&mut signals, is_replaced).await;
@@ -195,14 +197,21 @@ fn if_in_use(config: &Setup, predecessor: Option<&Predecessor>, sockets: &Socket
 }
 
 /// Sends new requests to the process that has taken over, or to other gateways.
-fn refuse_more(is_replaced: bool, listener: &server::Settings, readiness: &Readiness) {
+fn refuse_more(
+    is_replaced: bool,
+    is_service: bool,
+    listener: &server::Settings,
+    readiness: &Readiness,
+) {
     if is_replaced {
         listener.replaced.cancel();
         tracing::info!("a new process has taken over, finishing requests in flight");
     } else {
         // Before the log line, so that `/readyz` already fails when the line appears.
         readiness.drain();
-        notify("STOPPING=1");
+        if is_service {
+            notify("STOPPING=1");
+        }
         tracing::info!("shutting down, draining requests in flight");
     }
 }
@@ -248,6 +257,9 @@ async fn until_stopped(
                 if let Some(reply) = reply {
                     drop(reply.send(verdict));
                 }
+            }
+            Request::Replace if file.is_none() => {
+                tracing::warn!("ignoring SIGUSR2, because only `oncegate serve` can be replaced");
             }
             Request::Replace if running.keeps_keys(file).await => {
                 successor.start(&issuer_keys::lacking(&running.config));
