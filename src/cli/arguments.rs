@@ -11,7 +11,7 @@ use super::{
     ledger::Ledger,
     request::RequestLine,
 };
-use crate::{init::Init, openapi::OpenApi, receipts::Receipts, trial::Try};
+use crate::{init::Init, openapi::OpenApi, receipts::Receipts, rehearsal::Rehearse, trial::Try};
 
 /// An HTTP reverse proxy that makes retries safe: each Idempotency-Key runs at most once.
 #[derive(Debug, Parser)]
@@ -123,6 +123,17 @@ pub(super) enum Command {
     /// Exits with 0 if the file is in effect, 1 if the gateway refuses it or doesn't respond, 2 if
     /// the command line is wrong.
     Reload(Reload),
+    /// Run a configuration in front of a test system, to rehearse the switch to protection.
+    ///
+    /// Each watched route protects, and the ledger is in memory. Prints the drills, a line for each
+    /// protected request, and a loud line if a key reaches the API a second time. Runs until Ctrl-C.
+    ///
+    /// Never opens the file's ledger or record store, and sends nothing to the file's upstreams. Runs no
+    /// probe, no health check and no tracing. Calls the verifiers of the routes, and names them.
+    ///
+    /// Exits with 0 after it was stopped, 1 if it can't start, 2 if the configuration has errors, an
+    /// upstream has no URL, or a URL leads to an address that the file has.
+    Rehearse(Rehearse),
     /// List and show keys, and decide about keys with an unknown outcome.
     ///
     /// All commands except `path` and `rebind` call the API on a gateway's admin address. They take an

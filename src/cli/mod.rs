@@ -53,6 +53,7 @@ pub fn main() -> ExitCode {
         }
         Command::Check { config, api, .. } => commands::check(&config, &api),
         Command::Try(trial) => commands::trial(&trial),
+        Command::Rehearse(rehearse) => serving::rehearse(&rehearse),
         Command::Schema => commands::print(config::schema()),
         Command::Doctor { config } => {
             with_setup(&config, |setup| commands::doctor(&setup, &config))

@@ -19,6 +19,7 @@ use crate::{
     app,
     config::{self, Setup},
     demo,
+    rehearsal::Rehearse,
 };
 
 /// How long the process waits for the reader of one text.
@@ -61,6 +62,22 @@ pub(super) fn demo(arguments: &arguments::Demo) -> Exit {
         None => run_to_end(demo::run(settings, print)),
     };
     served.map_or_else(failed, |()| Exit::Success)
+}
+
+pub(super) fn rehearse(command: &Rehearse) -> Exit {
+    let mut refusal = None;
+    let served = run_to_end(async {
+        match command.prepare().await {
+            Ok(rehearsal) => rehearsal.run(|text| say_with_timeout(io::stdout, text)).await,
+            Err(refused) => {
+                refusal = Some(refused);
+                Ok(())
+            }
+        }
+    });
+    let Some(refusal) = refusal else { return served.map_or_else(failed, |()| Exit::Success) };
+    say_with_timeout(io::stderr, refusal.text());
+    Exit::Usage
 }
 
 /// Reports a wrong command line, which may be that of a gateway.

@@ -67,6 +67,18 @@ pub(super) fn replace(file: &mut Node, references: &References<'_>) -> Vec<Strin
     replaced
 }
 
+/// Replaces each `mode: watch`, so that the file gets the checks that only protection has.
+pub(super) fn protect_watched(file: &mut Node, references: &References<'_>) {
+    retain(file, "routes.*.idempotency.mode", "", &mut |_, entry| {
+        if let Kind::Scalar(mode) = &entry.value.kind
+            && references.substitute(&mode.written).is_ok_and(|mode| mode == "watch")
+        {
+            entry.value = Node::assumed("protect", entry.value.span);
+        }
+        true
+    });
+}
+
 /// Whether the file has the field at `path`.
 pub(super) fn has(file: &Node, path: &str) -> bool {
     let found = path.split('.').try_fold(file, |node, key| {

@@ -9,11 +9,9 @@ use oncegate_core::{
     domain::{Clock, Code},
     telemetry::trace::Tracer,
 };
-use oncegate_embedded::Durability;
 use oncegate_ledger::backend::{IfInUse, OpenError, Opened};
 use oncegate_tower::{
     arbiter::Arbiter,
-    common::LedgerKind,
     idempotency::RouteVerifier,
     message::problem::{KnownOutcome, Problem},
     watch::Tally,
@@ -51,8 +49,8 @@ const MAX_HEADER_LINES: usize = 100;
 
 /// The same configuration with a ledger in memory, and with verifiers that call no service.
 pub(super) fn offline(file: &Config) -> Config {
-    let mut config = Config { ledger_id: None, ..file.clone() };
-    config.ledger.kind = LedgerKind::Embedded(Durability::Memory);
+    let mut config = file.clone();
+    config.keep_keys_in_memory();
     for upstream in &mut config.upstreams {
         upstream.settings.request_timeout = upstream.request_timeout.max(MIN_REQUEST_TIMEOUT);
     }

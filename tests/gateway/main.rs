@@ -101,6 +101,7 @@ mod recipes;
 mod redirects;
 mod references;
 mod refused_credentials;
+mod rehearse;
 mod release;
 mod release_after;
 mod reload;

@@ -10,7 +10,7 @@ pub(super) mod paths;
 mod routes;
 pub(super) mod tls;
 mod tracing;
-mod upstreams;
+pub(super) mod upstreams;
 mod verifiers;
 mod webhook;
 

@@ -181,37 +181,44 @@ pub(super) fn read_client_tls(upstream: &Value<'_>) -> Option<Tls> {
 const FORM: &str = "write one like `https://payments.internal:8443` or `http://10.0.0.7:9000`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Scheme {
+pub(crate) enum Scheme {
     Http,
     Https,
 }
 
 /// Reads a server as `http://host:port` or `https://host:port`. `form` says what to write.
 pub(super) fn read_endpoint(value: &Value<'_>, form: &str) -> Option<Url> {
-    let text = value.text()?;
+    match parse_endpoint(value.text()?, form) {
+        Ok(url) => Some(url),
+        Err((wrong, right)) => value.is_not(wrong, &right),
+    }
+}
+
+/// Like [`read_endpoint`], for any text. The error says what is wrong and what to write, without the text.
+pub(crate) fn parse_endpoint(text: &str, form: &str) -> Result<Url, (&'static str, String)> {
+    let is_not = |wrong, right: &str| Err((wrong, right.to_owned()));
     let (scheme, rest) = match text.split_once("://") {
         Some((scheme, rest)) => (scheme.to_ascii_lowercase(), rest),
-        None => return value.is_not("has no scheme", form),
+        None => return is_not("has no scheme", form),
     };
     let scheme = match scheme.as_str() {
         "http" => Scheme::Http,
         "https" => Scheme::Https,
-        _ => return value.is_not("is not an `http` URL", form),
+        _ => return is_not("is not an `http` URL", form),
     };
     let rest = rest.strip_suffix('/').unwrap_or(rest);
     if rest.contains('@') {
-        return value
-            .is_not("contains a user name or a password", "leave out everything before the `@`");
+        return is_not("contains a user name or a password", "leave out everything before the `@`");
     }
     let (rest, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     if path.contains(['?', '#']) {
-        return value.is_not("has a query or a fragment", "leave it out");
+        return is_not("has a query or a fragment", "leave it out");
     }
     if !is_base_path(path) {
         let right = format!(
             "write one like `/v71`, with at most {MAX_BASE_PATH} letters, digits and `-._~/`"
         );
-        return value.is_not("has no valid base path", &right);
+        return is_not("has no valid base path", &right);
     }
     let (host, port) = match rest.rsplit_once(':') {
         // The last colon of an IPv6 address without a port is inside its brackets.
@@ -222,12 +229,12 @@ pub(super) fn read_endpoint(value: &Value<'_>, form: &str) -> Option<Url> {
         None if scheme == Scheme::Https => 443,
         None => 80,
         Some(Ok(port)) if port != 0 => port,
-        Some(_) => return value.is_not("has no port from 1 to 65535", form),
+        Some(_) => return is_not("has no port from 1 to 65535", form),
     };
     let Some(host) = read_host(host) else {
-        return value.is_not("has no valid host", form);
+        return is_not("has no valid host", form);
     };
-    Some((scheme, Endpoint { host, port }, path.into()))
+    Ok((scheme, Endpoint { host, port }, path.into()))
 }
 
 /// Allows only characters that nobody escapes, so that the path can be found in a `Location`.

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     call::Guarantee,
-    probe::{Release, Rule},
+    probe::{Options, Release, Rule},
 };
 
 /// What a route's settings add up to.
@@ -160,6 +160,12 @@ impl Protection {
     /// Whether the route has `receipts` or `retry.within`.
     pub fn resends(&self) -> bool {
         self.resend_limits.is_some()
+    }
+
+    /// Makes sure that nobody asks the API about a key of this route.
+    pub fn remove_probe(&mut self) {
+        self.probe = None;
+        self.probe_options = Options::default();
     }
 
     /// Until when the retry of a key is sent, or why it isn't. `None` unless the key is unknown and the
