@@ -2,25 +2,35 @@
 //!
 //! Of a request, a line shows only the method and the key. A path, a query or a header can have a credential.
 
-use std::{collections::HashMap, fmt::Display, io::Write};
+use std::{
+    collections::{HashMap, HashSet},
+    fmt::Display,
+    io::Write,
+};
 
 use http::{Method, StatusCode};
 use oncegate_core::{
-    domain::KeyId,
+    domain::{Code, KeyId},
     settings::visible,
     telemetry::{
         Access, Act, Audit, Happened, KeyEvent, LoggedKey, Outcome, logged_method, witness::Witness,
     },
 };
+use oncegate_tower::idempotency::Mode;
 use parking_lot::Mutex;
 use tracing_subscriber::fmt::MakeWriter;
 
 use super::history::{Ending, History, MIN_KEYS, Past};
-use crate::{config::Config, telemetry::log::writer::Writer};
+use crate::{
+    config::{Config, Route},
+    telemetry::log::writer::Writer,
+};
 
 pub(super) struct Commentary {
     /// The methods that each route protects.
     keyed_methods: HashMap<String, Vec<Method>>,
+    /// The routes with `mode: bypass` or `retire`. Their keys have no events.
+    switched_off: HashSet<String>,
     history: Mutex<History>,
     totals: Mutex<Totals>,
     /// No request waits for the reader of these.
@@ -69,12 +79,22 @@ fn judge(request: &Access<'_>) -> (Kind, String) {
     (kind, format!("{status}, {detail}{}", differs.unwrap_or_default()))
 }
 
+/// Whether a request without protection may have reached the API.
+fn was_sent(request: &Access<'_>) -> bool {
+    let lost = [Code::UpstreamInterrupted, Code::UpstreamTimeout].map(Outcome::Refused);
+    request.outcome == Outcome::Passed
+        || lost.contains(&request.outcome)
+        || request.status.is_none()
+}
+
 // === impl Commentary ===
 
 impl Commentary {
     pub(super) fn new(config: &Config, lines: Writer) -> Self {
         let routes = config.routes.iter();
+        let is_off = |route: &&Route| route.idempotency.iter().any(|it| it.mode != Mode::Protect);
         Self {
+            switched_off: routes.clone().filter(is_off).map(|it| it.name.clone()).collect(),
             keyed_methods: routes.map(|it| (it.name.clone(), it.keyed_methods().into())).collect(),
             history: Mutex::default(),
             totals: Mutex::default(),
@@ -172,14 +192,16 @@ impl Witness for Commentary {
             return;
         }
         let route = request.route.unwrap_or("(no route)");
-        // Without protection, a key has no events.
-        if let (Outcome::Passed, Some((key, name))) = (request.outcome, request.key()) {
+        if self.switched_off.contains(route)
+            && was_sent(request)
+            && let Some((key, name)) = request.key()
+        {
             self.reached_api(*key, name, route, false);
             self.history.lock().end(key, Ending::Unprotected);
         }
         let (kind, detail) = judge(request);
         self.totals.lock().count(kind);
-        let key = request.key().map(|(_, name)| format!(", key {name}")).unwrap_or_default();
+        let key = request.key().map_or_default(|(_, name)| format!(", key {name}"));
         let method = logged_method(request.method.as_str());
         self.say(&format!("{:<11} {method} {route}{key}: {detail}", kind.word()));
     }

@@ -44,7 +44,7 @@ impl Rehearsal {
             app::serve(setup, None, Inherited::default(), IfMissing::Default, |addresses| {
                 print(introduction.text(addresses));
             });
-        served.await.map_err(RunError::in_flags)?;
+        Box::pin(served).await.map_err(RunError::in_flags)?;
         let dropped = last_lines.dropped_lines();
         drop(last_lines);
         print(commentary.summary(dropped.count()));

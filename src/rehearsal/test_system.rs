@@ -46,8 +46,8 @@ pub(super) fn of_upstreams(options: &[String], file: &Config) -> Result<Vec<Test
             return Err(format!("--upstream gives `{name}` two URLs; keep one of them"));
         }
     }
-    let named = names.iter().zip(systems);
-    named.map(|(name, system)| system.ok_or_else(|| without_url(name))).collect()
+    let pairs = names.iter().zip(systems);
+    pairs.map(|(name, system)| system.ok_or_else(|| without_url(name))).collect()
 }
 
 fn without_url(name: &str) -> String {

@@ -3,7 +3,8 @@
 use std::{fs, io::ErrorKind, net::TcpListener, os::unix::net::UnixDatagram};
 
 use oncegate_testing::{
-    Config, Gateway, Home, PaymentApi, Request, Step, Upstream, answer, certificates::Authority, post,
+    Config, Curl, Gateway, Home, PaymentApi, Request, Step, Upstream, answer,
+    certificates::Authority, post,
 };
 use rustix::process::Signal;
 
@@ -108,6 +109,26 @@ async fn the_listener_speaks_plain_http_without_a_proxy_header() {
     assert_protects(&rehearsal, &test).await;
     assert!(rehearsal.operate("keys list").await);
     assert!(rehearsal.stop().await.contains("speaks plain HTTP"));
+}
+
+#[tokio::test]
+async fn a_route_that_names_callers_by_their_certificates_keeps_its_tls() {
+    let (production, test, ca) = (Upstream::start(), Upstream::start(), Authority::new());
+    let own = ca.sign("gateway", "IP:127.0.0.1");
+    let mut config = watching(&production).listen(&format!(
+        "tls: {{ certificate: '{}', private_key: '{}', client_ca: '{}' }}",
+        own.certificate.display(),
+        own.private_key.display(),
+        ca.certificate().display(),
+    ));
+    config.rules = "scope: ['certificate:uri'], mode: watch".into();
+    let rehearsal = Rehearsal::start(&home_with(&config), &test).await;
+    assert!(rehearsal.row("gateway").starts_with("https://"));
+    let shop = ca.sign("shop", "URI:spiffe://example.org/shop");
+    let curl = Curl::new(rehearsal.address("gateway")).trust(&ca).identity(&shop);
+    assert_eq!(curl.clone().pay("k").await.status, 201);
+    assert!(curl.pay("k").await.is_replay());
+    assert_eq!(test.executions("k"), 1);
 }
 
 #[tokio::test]

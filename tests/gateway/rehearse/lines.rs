@@ -121,14 +121,16 @@ async fn a_retry_of_a_request_that_was_never_sent_is_not_loud() {
 #[tokio::test]
 async fn a_route_that_is_switched_off_stays_so_and_its_retries_are_loud() {
     for mode in ["mode: bypass", "mode: retire"] {
-        let test = Upstream::start();
+        let test = Upstream::always(vec![Step::Close]);
         let rehearsal = rehearsal(mode, &test).await;
         rehearsal.ask(&post("k")).await;
+        test.now(|_| created());
         rehearsal.ask(&post("k")).await;
-        assert_eq!(test.executions("k"), 2);
+        rehearsal.ask(&post("k")).await;
+        assert_eq!(test.executions("k"), 3);
         let text = rehearsal.stop().await;
         assert!(text.contains(&format!("`charges` keeps `{mode}`")), "{text}");
-        assert_eq!(text.matches(LOUD).count(), 1, "{text}");
+        assert_eq!(text.matches(LOUD).count(), 2, "{text}");
     }
 }
 
