@@ -100,6 +100,25 @@ async fn a_line_never_has_the_text_of_a_claim() {
 }
 
 #[tokio::test]
+async fn the_verifier_names_the_caller_of_a_request_without_a_valid_key() {
+    let (upstream, accounts) = (Upstream::start(), accounts());
+    let config = by_account(&upstream, &accounts).rules("mode: watch");
+    let (gateway, _home) = Gateway::start(&config.top(SECRET)).await;
+    use_key(&gateway, &post("used").caller("northwind-1")).await;
+    let reused = line_of(&gateway, &post("used").caller("northwind-2").body("amount=6")).await;
+
+    for request in [post("").without("Idempotency-Key"), post("\"")] {
+        let asked = accounts.count();
+
+        let line = line_of(&gateway, &request.caller("northwind-3")).await;
+
+        assert_eq!(line["kind"], "without_key");
+        assert!(line["caller"].is_string() && line["caller"] == reused["caller"], "{line}");
+        assert_eq!(accounts.count(), asked + 1);
+    }
+}
+
+#[tokio::test]
 async fn a_long_path_or_method_is_cut_and_each_line_stays_json() {
     let upstream = Upstream::start();
     let (gateway, _home) = Gateway::start(&watching(&upstream)).await;

@@ -23,7 +23,7 @@ pub(crate) use self::router::Router;
 use self::{router::refusal, shadow::ShadowRouter};
 use super::{
     Route,
-    watch::{Logged, Watched},
+    watch::{Logged, Misread},
 };
 
 /// The routes of a gateway. The first one that matches a request takes it.
@@ -131,11 +131,12 @@ impl Routes {
         request: &Request<B>,
         id: &RequestId,
         client: impl FnOnce() -> Option<IpAddr>,
-    ) -> bool {
-        let index = self.shadow.as_ref().and_then(|shadow| shadow.refusing(&self.all, request));
-        let watched = index.and_then(|index| self.all[index].watched.as_ref());
-        let note = |it: &Watched| it.would_refuse("path", &Logged::of(it, request, id, client()));
-        watched.inspect(|it| note(it)).is_some()
+    ) -> Option<Box<Misread>> {
+        let shadow = self.shadow.as_ref()?;
+        let watched = self.all[shadow.refusing(&self.all, request)?].watched.as_ref()?;
+        watched.would_refuse("path", &Logged::of(watched, request, id, client()));
+        let is_refused = |path: &str| shadow.refuses_path(&self.all, request, path);
+        Some(Box::new(Misread::of(watched, request, is_refused)))
     }
 
     /// Counts and logs a request if a keyed route would protect it under another host.
@@ -173,15 +174,20 @@ pub(super) fn check_disputes<B>(route: &Route, request: &Request<B>) -> Result<(
     }
     let path = path::decoded(request.uri().path());
     if path::ambiguity(&path).is_some() {
-        let mut other = overrides::applied(request.method(), request);
         for reading in slashes::readings(&path) {
-            let mut target = request.uri().clone().into_parts();
-            target.path_and_query = reading.parse().ok();
-            *other.uri_mut() = target.try_into().unwrap_or_default();
-            route.disputes.check(&other)?;
+            route.disputes.check(&with_path(request, &reading))?;
         }
     }
     route.disputes.check(request)
+}
+
+/// The head of a request, with another path and no query.
+fn with_path<B>(request: &Request<B>, path: &str) -> Request<()> {
+    let mut other = overrides::applied(request.method(), request);
+    let mut target = request.uri().clone().into_parts();
+    target.path_and_query = path.parse().ok();
+    *other.uri_mut() = target.try_into().unwrap_or_default();
+    other
 }
 
 /// Whether the request has this header in any spelling, like `Idempotency_Key`.

@@ -4,7 +4,7 @@ use http::Request;
 use oncegate_core::domain::Code;
 use oncegate_tower::idempotency::Protection;
 
-use super::{has_header, overrides, router::Router};
+use super::{has_header, overrides, router::Router, with_path};
 use crate::gateway::Route;
 
 /// A router for which the watched routes are the keyed ones.
@@ -33,6 +33,16 @@ impl ShadowRouter {
                 })
             }
         }
+    }
+
+    /// Whether protection would refuse the request for this other path alone.
+    pub(super) fn refuses_path<B>(
+        &self,
+        routes: &[Route],
+        request: &Request<B>,
+        path: &str,
+    ) -> bool {
+        self.guarding(routes, &with_path(request, path)).is_err()
     }
 
     /// The route that would ask for the request's key, or as an error the one that would refuse it.

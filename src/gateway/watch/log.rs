@@ -58,7 +58,7 @@ impl<'a> Logged<'a> {
         client: Option<IpAddr>,
     ) -> Self {
         let (method, path) = (request.method(), request.uri().path());
-        Self { method, path, request_id, client, caller: watched.caller_of(request) }
+        Self { method, path, request_id, client, caller: watched.caller_of(request).scope() }
     }
 
     pub(super) fn log(&self, watched: &Watched, finding: Finding<'_>) {
@@ -92,7 +92,7 @@ impl<'a> Finding<'a> {
         !matches!(self, Self::Duplicate { .. } | Self::Equal { .. })
     }
 
-    /// The production checklist has a command that finds each refusal by the words "would have refused".
+    /// Operators find each refusal by the words "would have refused".
     fn describe(self) -> (&'static str, Details<'a>) {
         let none = Details::default();
         match self {

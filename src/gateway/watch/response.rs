@@ -4,38 +4,49 @@ use std::{net::IpAddr, sync::Arc};
 
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::Body;
-use oncegate_core::domain::{NextHop, Scope};
+use oncegate_core::domain::NextHop;
 use oncegate_ledger::CallerTag;
 use oncegate_tower::{
     arbiter::Disposition,
     call::{NotSentByBalancer, UpstreamError},
-    idempotency::Meaning,
+    idempotency::{Meaning, identify::Reason},
     message::{Overflow, Passed, RequestId, Tap},
-    watch::Summary,
+    watch::{Objection, Place, Summary},
 };
 use tokio::time::Instant;
 
 use super::{
-    Logged, Missing, Watched,
+    Caller, Logged, Watched,
     copy::BodyCopy,
-    run::{Caller, Run, WatchedResult},
+    log::Finding,
+    obstacles::{example_of, is_accepted, objection},
+    run::{Run, WatchedResult},
 };
 
 /// Compares a forwarded request with earlier ones when dropped, also if its client has left.
 pub(in crate::gateway) struct Comparison {
     lacking: Option<Box<Lacking>>,
+    /// A request that is counted, and whose line waits for the verifier to name its caller.
+    unlogged: Option<Box<(Lacking, Finding<'static>)>>,
     run: Option<Run>,
 }
 
 /// A request whose head lacks its key or its caller. It is counted unless the API responds with 401.
 pub(super) struct Lacking {
     watched: Arc<Watched>,
-    missing: Missing,
+    reason: Reason,
     method: Method,
     uri: Uri,
     request_id: RequestId,
     client: Option<IpAddr>,
-    caller: Option<Scope>,
+    caller: Caller,
+}
+
+/// A request whose path or method protection would refuse. Any route can have taken it.
+pub(in crate::gateway) struct Misread {
+    watched: Arc<Watched>,
+    objection: Objection,
+    place: Option<Place>,
 }
 
 /// Ends the comparison when dropped. If the client has not read the whole body, rules can't read it.
@@ -51,7 +62,8 @@ struct PendingResponse {
 impl Comparison {
     /// `None` if there is nothing to count.
     pub(super) fn of(lacking: Option<Lacking>, run: Option<Run>) -> Option<Self> {
-        (lacking.is_some() || run.is_some()).then(|| Self { lacking: lacking.map(Box::new), run })
+        let lacking = lacking.map(Box::new);
+        (lacking.is_some() || run.is_some()).then(|| Self { lacking, unlogged: None, run })
     }
 
     /// `None` if the request names no caller, or if only a verifier can name it.
@@ -69,12 +81,14 @@ impl Comparison {
     ) -> Option<Box<dyn Tap>> {
         let head = answer.as_ref().ok();
         let is_unauthorized = head.is_some_and(|it| it.status() == StatusCode::UNAUTHORIZED);
+        let is_accepted = head.is_some_and(|it| is_accepted(it.status()));
         if let Some(lacking) = self.lacking.take().filter(|_| !is_unauthorized) {
-            lacking.count();
+            self.unlogged = lacking.count(is_accepted);
         }
         let run = self.run.as_mut()?;
         run.response.summary = head.map(|it| Summary::of(it.status(), it.headers()));
         run.response.is_unauthorized = is_unauthorized;
+        run.response.is_accepted = is_accepted;
         let is_redirect = |answer: &Response<B>| {
             NextHop::location(&run.subject.method, answer.status(), answer.headers()).is_some()
         };
@@ -104,11 +118,21 @@ impl Comparison {
 
 impl Drop for Comparison {
     fn drop(&mut self) {
-        if let Some(lacking) = self.lacking.take() {
-            lacking.count();
-        }
-        if let (Some(run), Ok(runtime)) = (self.run.take(), tokio::runtime::Handle::try_current()) {
-            runtime.spawn(run.count());
+        let unlogged = self.unlogged.take().or_else(|| self.lacking.take()?.count(false));
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        match (self.run.take(), unlogged) {
+            (None, None) => {}
+            (Some(mut run), None) => drop(runtime.spawn(async move { run.count().await })),
+            (run, Some(unlogged)) => drop(runtime.spawn(async move {
+                let (mut lacking, finding) = *unlogged;
+                // The comparison usually asks the verifier, and once is enough.
+                if let Some(mut run) = run {
+                    run.count().await;
+                    lacking.caller = run.caller;
+                }
+                drop(lacking.caller.payer(&lacking.watched.settings).await);
+                lacking.log(finding);
+            })),
         }
     }
 }
@@ -118,7 +142,7 @@ impl Drop for Comparison {
 impl Lacking {
     pub(super) fn of<B>(
         watched: &Arc<Watched>,
-        missing: Missing,
+        reason: Reason,
         request: &Request<B>,
         request_id: &RequestId,
         client: Option<IpAddr>,
@@ -126,13 +150,51 @@ impl Lacking {
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let (watched, request_id) = (Arc::clone(watched), request_id.clone());
         let caller = watched.caller_of(request);
-        Self { watched, missing, method, uri, request_id, client, caller }
+        Self { watched, reason, method, uri, request_id, client, caller }
     }
 
-    fn count(&self) {
-        let Self { watched, missing, method, uri, request_id, client, caller } = self;
-        let (path, client, caller) = (uri.path(), *client, *caller);
-        watched.lacks(*missing, &Logged { method, path, request_id, client, caller });
+    /// Returns the request with its line for the log, if that must wait for the verifier.
+    fn count(self: Box<Self>, is_accepted: bool) -> Option<Box<(Self, Finding<'static>)>> {
+        if is_accepted {
+            let obstacles = &self.watched.obstacles;
+            let place = obstacles.place(&self.method, self.uri.path());
+            obstacles.count(objection(self.reason), place, 0);
+        }
+        let finding = self.watched.count_lack(self.reason)?;
+        if matches!(self.caller, Caller::Unverified(_)) {
+            return Some(Box::new((*self, finding)));
+        }
+        self.log(finding);
+        None
+    }
+
+    fn log(&self, finding: Finding<'_>) {
+        let Self { watched, method, uri, request_id, client, caller, .. } = self;
+        let (path, client, caller) = (uri.path(), *client, caller.scope());
+        Logged { method, path, request_id, client, caller }.log(watched, finding);
+    }
+}
+
+// === impl Misread ===
+
+impl Misread {
+    /// `is_refused` tells whether protection would refuse the request if it had this path and no query.
+    pub(in crate::gateway) fn of<B>(
+        watched: &Arc<Watched>,
+        request: &Request<B>,
+        is_refused: impl FnOnce(&str) -> bool,
+    ) -> Self {
+        let place = watched.obstacles.place(request.method(), request.uri().path());
+        // Otherwise no file could show that it has the cure.
+        let shows_cause = place.as_ref().is_some_and(|it| is_refused(&example_of(&it.path)));
+        let objection = if shows_cause { Objection::Spelling } else { Objection::Ambiguous };
+        Self { watched: Arc::clone(watched), objection, place }
+    }
+
+    pub(in crate::gateway) fn answered(self, status: StatusCode) {
+        if is_accepted(status) {
+            self.watched.obstacles.count(self.objection, self.place, 0);
+        }
     }
 }
 

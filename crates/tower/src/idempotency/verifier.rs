@@ -67,7 +67,7 @@ impl RouteVerifier {
         Self(Arc::new(verifier))
     }
 
-    pub(crate) fn issuer(&self) -> Option<&str> {
+    pub fn issuer(&self) -> Option<&str> {
         if let Proof::Token { issuer, .. } = self.proof() { issuer } else { None }
     }
 

@@ -4,6 +4,7 @@
 mod equal;
 mod held;
 mod log_limit;
+mod obstacles;
 mod recent;
 mod results;
 mod rows;
@@ -13,8 +14,9 @@ mod tally;
 pub use self::{
     equal::Asked,
     log_limit::LogLimit,
+    obstacles::{Objection, Observations, Obstacle, Place, Sightings},
     rows::{Row, Table},
-    summary::Summary,
+    summary::{MASK, Summary, masked_request_path},
     tally::Tally,
 };
 pub(crate) use self::{

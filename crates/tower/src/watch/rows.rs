@@ -4,7 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use oncegate_core::domain::Timestamp;
 use oncegate_ledger::Counts;
+
+use super::obstacles::DayObservations;
 
 /// The most rows with a status or a path of their own that a gateway stores on a day, for all routes.
 const MAX_ROWS_OF_ALL: usize = 200;
@@ -42,6 +45,7 @@ pub struct Row {
 #[derive(Clone, Debug, Default)]
 pub(super) struct DayCounts {
     pub(super) counts: Counts,
+    pub(super) observations: DayObservations,
     /// The rank of the row that an entry has replaced. Without it, rare rows could keep replacing a
     /// frequent one before it has grown. It is never stored, so no count is too high.
     inherited: BTreeMap<(String, String), u64>,
@@ -170,6 +174,13 @@ impl DayCounts {
             day.add(&Row::of_responses(route, Row::HAS_RESULTS, 1));
         }
         day
+    }
+
+    /// As the ledger stores them. `watched` says since when the gateway has watched each route.
+    pub(super) fn to_stored(&self, watched: &BTreeMap<String, Timestamp>) -> Counts {
+        let mut counts = self.counts.clone();
+        self.observations.write(&mut counts, watched);
+        counts
     }
 
     /// The times among `rows` replace all earlier times of the route.
