@@ -6,7 +6,7 @@ use oncegate_core::domain::{
     AcceptedKeys, Caller, Clock, IdempotencyKey, KeyId, NotResent, Probed, ReferenceSource,
     References, StoredKey, Timestamp,
 };
-use oncegate_ledger::{BoxFuture, Entry, KeyState};
+use oncegate_ledger::{BoxFuture, Counts, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Disposition, Inquired, Replays, Responses},
     idempotency::{
@@ -18,13 +18,13 @@ use oncegate_tower::{
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{
-    modes,
+    modes, obstacles,
     route_summary::{rules_of, summary},
 };
 use crate::{
     admin::{
-        self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded,
-        types::{self, Unprotected},
+        self, FORWARDED_KEY, KeyName, NameError, ORDER, Reloaded, Unready,
+        types::{self, ByRoute, Obstacles, Unprotected},
     },
     config::{Config, Route, Setup},
     gateway::{probe::Prober, refuses_retry, watched_namespace},
@@ -33,8 +33,13 @@ use crate::{
 /// The result of a configuration that was applied, or the reasons why it was refused.
 pub(super) type Verdict = Result<Reloaded, Vec<String>>;
 
-/// Asks the gateway for a reload.
-type Reloader = mpsc::Sender<oneshot::Sender<Verdict>>;
+/// An operator's request for a reload.
+pub(super) struct Reload {
+    pub(super) unready: Unready,
+    pub(super) reply: oneshot::Sender<Verdict>,
+}
+
+type Reloader = mpsc::Sender<Reload>;
 
 /// Always uses the latest configuration.
 #[derive(Clone, Debug)]
@@ -192,6 +197,15 @@ impl admin::Directory for Directory {
         watched.map(|route| route.name.clone()).collect()
     }
 
+    fn watched_since(&self, route: &str) -> Option<Timestamp> {
+        self.tally.watched_since(route)
+    }
+
+    fn obstacles(&self, recent: &[Counts]) -> ByRoute<Obstacles> {
+        let config = Arc::clone(&self.config.borrow());
+        obstacles::under(&config, &obstacles::seen_in(recent))
+    }
+
     fn would_refuse_retry(&self, route: &str, first: &str) -> bool {
         let config = self.config.borrow();
         let route = config.routes.iter().find(|known| known.name == route);
@@ -281,10 +295,10 @@ impl admin::Directory for Directory {
         self.arbiter.newest(route)
     }
 
-    fn reload(&self) -> BoxFuture<'_, Verdict> {
-        Box::pin(async {
+    fn reload(&self, unready: Unready) -> BoxFuture<'_, Verdict> {
+        Box::pin(async move {
             let (reply, verdict) = oneshot::channel();
-            drop(self.reloader.send(reply).await);
+            drop(self.reloader.send(Reload { unready, reply }).await);
             verdict.await.unwrap_or_else(|_| Err(vec!["this process is shutting down".to_owned()]))
         })
     }

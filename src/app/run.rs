@@ -4,10 +4,7 @@ use std::{future::pending, path::Path, pin::pin, sync::Arc};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::backend::{Handover, IfInUse};
-use tokio::{
-    sync::{mpsc, oneshot},
-    task::JoinHandle,
-};
+use tokio::{sync::mpsc, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -15,7 +12,7 @@ use super::{
     assemble::{Assembled, Process, assemble},
     build,
     descriptors::Descriptors,
-    directory::Verdict,
+    directory::Reload,
     drain::Unfinished,
     handover::{Inherited, Predecessor, Sockets, Successor, notify, take_over, unless_ended},
     housekeeping::Housekeeping,
@@ -24,11 +21,11 @@ use super::{
     listen::{Listeners, cannot_listen, processors},
     reload::Running,
     signals::{Request, Signals, unless_stopped},
-    spans,
+    spans, switch,
     workers::Workers,
 };
 use crate::{
-    admin::{Readiness, Starting},
+    admin::{Readiness, Starting, Unready},
     config::Setup,
     server::{self, Bound},
     telemetry,
@@ -111,6 +108,9 @@ pub(crate) async fn serve(
     background.push(tokio::spawn(running.prober.clone().run()));
     background.push(tokio::spawn(api.clone().report_census()));
     let changes = running.in_effect.subscribe();
+    let logging =
+        switch::log_obstacles(Arc::clone(&changes.borrow()), Arc::clone(&running.operator));
+    background.push(tokio::spawn(logging));
     starting.end(running.readiness.clone(), api, move || build::access(&changes.borrow()));
     may_answer.cancel();
     tracing::info!(
@@ -222,15 +222,15 @@ async fn until_stopped(
     successor: &mut Successor,
     running: &mut Running,
     file: Option<&Path>,
-    mut reloads: mpsc::Receiver<oneshot::Sender<Verdict>>,
+    mut reloads: mpsc::Receiver<Reload>,
 ) -> bool {
     // Whether the successor may have read its files before a reload.
     let mut is_outdated = false;
     let mut census = pin!(running.census(true));
     loop {
-        let (request, reply) = tokio::select! {
+        let (request, asked) = tokio::select! {
             request = signals.next() => (request, None),
-            Some(reply) = reloads.recv() => (Request::Reload, Some(reply)),
+            Some(asked) = reloads.recv() => (Request::Reload, Some(asked)),
             Some(unknown) = &mut census => {
                 running.review(unknown).await;
                 census.set(running.census(false));
@@ -251,10 +251,11 @@ async fn until_stopped(
         census.set(running.census(true));
         match request {
             Request::Reload => {
-                let verdict = running.reload(file).await;
+                let unready = asked.as_ref().map_or(Unready::Refuse, |asked| asked.unready);
+                let verdict = running.reload(file, unready).await;
                 census.set(running.census(true));
                 is_outdated = successor.is_starting();
-                if let Some(reply) = reply {
+                if let Some(Reload { reply, .. }) = asked {
                     drop(reply.send(verdict));
                 }
             }

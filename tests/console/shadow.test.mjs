@@ -21,9 +21,9 @@ const ROUTES = `
 async function start() {
   const upstream = await startUpstream();
   const gateway = await Gateway.start({ upstream: upstream.address, routes: ROUTES });
-  const payWithoutKey = async (body = "{}") => {
-    const request = { method: "POST", headers: { "X-Api-Key": "nightly-job" }, body };
-    return (await fetch(`http://${gateway.address}/v1/charges`, request)).status;
+  const payWithoutKey = async (path = "") => {
+    const request = { method: "POST", headers: { "X-Api-Key": "nightly-job" }, body: "{}" };
+    return (await fetch(`http://${gateway.address}/v1/charges${path}`, request)).status;
   };
   /** Pays twice with one key, and waits until the gateway has compared the requests. */
   const payTwice = async (/** @type {string} */ key, first = {}, second = {}) => {
@@ -43,46 +43,38 @@ async function start() {
 const moods = (page) =>
   page.locator(".verdict").evaluateAll((/** @type {HTMLElement[]} */ lines) => lines.map((it) => it.dataset.mood));
 
-test("the first screen counts the requests of a client without a key, until the switch", async () => {
+test("the first screen says what keeps a route from being ready, until the file has its cure", async () => {
   const { upstream, gateway, payWithoutKey, payTwice } = await start();
   await payTwice("order-1");
   const page = await open(gateway, { viewport: { width: 360, height: 740 } });
-  await page.locator(".verdict[data-mood=good]").getByText("That is no promise").waitFor();
-  await page.getByText("To stop them, write mode: protect for charges.").waitFor();
+  await page.getByRole("heading", { name: "Route charges has had too few requests to tell" }).waitFor();
 
-  assert.deepEqual([await payWithoutKey(), await payWithoutKey(), await payWithoutKey()], [201, 201, 201]);
+  for (const path of ["/search", "/search", "/%3Cimg%20src=x%3E/<b>"]) assert.equal(await payWithoutKey(path), 201);
   await page.reload();
 
-  await page.getByRole("heading", { name: "would have refused 3 requests in 7 days, 3 of them today" }).waitFor();
+  await page.getByRole("heading", { name: "Route charges is not ready for protection" }).waitFor();
   await page.getByRole("heading", { name: "No payment with a lost response" }).waitFor();
   assert.deepEqual(await moods(page), ["warn", "unseen"]);
   await page.locator(".verdict[data-mood=unseen]").getByText("Shadow mode doesn't stop duplicates").waitFor();
   const text = await page.locator(".verdict").first().innerText();
-  assert.match(text, /On charges, 3 had no valid key\.\nCheck those clients before you write mode: protect/);
-  assert.match(text, /can't return to shadow mode while it has keys\. The way back is mode: retire\./);
-  assert.match(text, /logs for would have refused\. Requests of strangers/);
-  const { y, height } = await page.locator(".verdict").first().boundingBox();
-  assert.ok(y + height < 740, "the line is on the first screen");
-  await page.locator("#counts").getByText("First check the clients").waitFor();
+  assert.match(text, /Fix first\s+POST \/v1\/charges\/search: 2 requests had no key, last seen 20/);
+  assert.match(text, /only if this path moves no money/);
+  assert.match(text, /POST \/v1\/charges\/…\/…: 1 request had no key/);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0);
   assert.deepEqual(await findings(page), []);
 
+  const route = await page.locator(".verdict pre").innerText();
+  await gateway.edit("  - name: charges", `${route}\n  - name: charges`);
+  await page.getByText("/v1/charges/search").first().waitFor({ state: "detached" });
+  await gateway.edit("mode: watch", "mode: watch, required: false");
+  await Promise.all(Array.from({ length: 98 }, (_, number) => gateway.pay(`good-${number}`)));
+  await page.locator(".verdict[data-mood=good]").getByText("Route charges is ready for protection").waitFor();
+  await page.getByText("To stop them, write mode: protect for charges.").waitFor();
+
   await gateway.edit("mode: watch", "mode: protect");
-  assert.deepEqual([await payWithoutKey(), upstream.count()], [400, 5]);
-  await page.reload();
   await page.getByText("No route is in shadow mode now.").waitFor();
-  assert.doesNotMatch(await page.locator("#verdicts").innerText(), /would have refused|Shadow mode/);
-});
-
-test("one request with two reasons is not called two requests", async () => {
-  const { gateway, payWithoutKey } = await start();
-  assert.equal(await payWithoutKey("x".repeat(1025)), 201);
-  while (!(await gateway.ask("report")).routes.charges?.would_refuse);
-
-  const page = await open(gateway);
-
-  await page.getByRole("heading", { name: "refused up to 2 requests in 7 days, up to 2 of them today" }).waitFor();
-  await page.getByText("A request with two of these reasons counts twice.").waitFor();
+  assert.doesNotMatch(await page.locator("#verdicts").innerText(), /ready|Shadow mode/);
+  assert.equal(upstream.count(), 103);
 });
 
 test("a route that only forwards now has no switch ahead", async () => {
@@ -90,12 +82,12 @@ test("a route that only forwards now has no switch ahead", async () => {
   await gateway.pay("order-1");
   await payWithoutKey();
   const page = await open(gateway);
-  await page.getByText("Check those clients before").waitFor();
+  await page.getByText("is not ready for protection").waitFor();
 
   await gateway.edit(RULES, "");
   await page.reload();
   await page.getByText("0 duplicates would have been stopped").waitFor();
-  assert.equal(await page.getByText("would have refused").count(), 0);
+  assert.equal(await page.getByText("for protection").count(), 0);
 });
 
 test("the table of what would be blocked appears once a first response is no 201", async () => {
@@ -128,23 +120,23 @@ test("only a success after a 403 brings the advice to release a 403", async () =
   assert.deepEqual(await findings(page), []);
 });
 
-test("retries after an outage keep the page from being green, and a client's own decline doesn't", async () => {
+test("retries after an outage will need a decision, and a client's own decline won't", async () => {
   const { upstream, gateway, payTwice } = await start();
   await payTwice("declined", { "X-Test": "402" });
   const page = await open(gateway, { viewport: { width: 320, height: 740 } });
-  await page.locator(".verdict[data-mood=good]").getByText("That is no promise").waitFor();
+  await page.getByText("too few requests to tell").waitFor();
+  assert.equal(await page.getByText("Will need a decision").count(), 0);
 
   for (const fault of ["502", "cut", "403"]) await payTwice(`order-${fault}`, { "X-Test": fault });
   assert.equal(upstream.count(), 8);
   await page.reload();
 
-  await page.getByRole("heading", { name: "would have refused up to 3 requests in 7 days, up to 3 of them today" }).waitFor();
+  await page.getByRole("heading", { name: "Will need a decision" }).waitFor();
   await page.getByRole("heading", { name: "No payment with a lost response" }).waitFor();
-  assert.deepEqual(await moods(page), ["warn", "unseen"]);
+  assert.deepEqual(await moods(page), ["unseen", "good"]);
   const text = await page.locator(".verdict").first().innerText();
-  assert.match(text, /On charges, up to 3 retried after an error or a lost response\./);
-  assert.match(text, /Its first try may have charged.*503 with Retry-After, but never after a timeout/s);
-  await page.locator("#counts").getByText("First check the clients").waitFor();
+  assert.match(text, /Up to 3 retries in 7 days followed a lost response or a stored error\./);
+  assert.match(text, /its first try may have charged.*503 with Retry-After, but never after a timeout/s);
   const rows = await page.locator("#held-back tbody tr").allInnerTexts();
   assert.deepEqual(rows.sort(), [
     "402, then 201\tmaybe\t1",
@@ -156,7 +148,7 @@ test("retries after an outage keep the page from being green, and a client's own
   assert.deepEqual(await findings(page), []);
 });
 
-test("a retry after an outcome that only a rule makes unknown keeps the page from being green", async () => {
+test("a retry after an outcome that only a rule makes unknown will need a decision", async () => {
   const { upstream, gateway, payTwice } = await start();
   const rule = "response_rules: [{ status: 200, body: { /id: ch_1 }, then: unknown }]";
   await gateway.edit("mode: watch", `mode: watch, ${rule}`);
@@ -165,8 +157,8 @@ test("a retry after an outcome that only a rule makes unknown keeps the page fro
 
   const page = await open(gateway);
 
-  await page.getByText("1 outcome would have been unknown. A retry can then get 409").waitFor();
-  assert.deepEqual(await moods(page), ["unseen"]);
+  await page.getByText("1 outcome in 7 days would have been unknown. A retry can then get 409").waitFor();
+  assert.equal((await moods(page))[0], "unseen");
 });
 
 for (const [fault, words] of Object.entries({ 502: "the API returned 502", cut: "no whole response came in time" })) {

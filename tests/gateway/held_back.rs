@@ -286,7 +286,7 @@ async fn shadow_mode_shows_what_the_api_responded_and_proposes_no_release() {
     assert_eq!(report(&gateway).await["blocked"], json!({}));
     let text = printed(&gateway).await;
     assert!(text.contains("400, then 302 /thanks/…\n"), "{text}");
-    assert!(text.contains("up to 1 retried after an error"), "{text}");
+    assert!(text.contains("Up to 1 retry in 7 days"), "{text}");
     assert!(text.contains("Only the shop's code can tell") && !text.contains("release"), "{text}");
 }
 

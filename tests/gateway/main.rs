@@ -95,6 +95,7 @@ mod possible_duplicates;
 mod probe;
 mod probe_pause;
 mod proxy_header;
+mod readiness;
 mod receipts;
 mod receipts_verify;
 mod recipes;

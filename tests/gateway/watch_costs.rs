@@ -96,56 +96,6 @@ async fn the_requests_that_would_be_refused_are_those_that_protection_refuses() 
 }
 
 #[tokio::test]
-async fn the_report_begins_with_the_requests_that_protection_refuses_while_their_route_is_watched()
-{
-    let (upstream, home) = (Upstream::start(), Home::new());
-    let config =
-        |mode| Config::to(upstream.address).rules("max_request_body: 1KiB").rules(mode).durable();
-    let watched = home.start(&config("mode: watch")).await;
-    let (protected, _home) = Gateway::start(&config("mode: protect")).await;
-    for gateway in [&watched, &protected] {
-        gateway.ask(&post("a")).await;
-    }
-    eventually("the first key", async || {
-        watched.ask_api("/api/v1/keys").await["keys"][0].is_object()
-    })
-    .await;
-    let text = printed(&watched).await;
-    assert!(text.contains("That is no promise") && text.contains("got a 2xx"), "{text}");
-
-    for request in [
-        click(),
-        click().body("amount=7"),
-        post("b").without("X-Api-Key"),
-        post("a").body("amount=6"),
-        post("c").body([b'x'; 1025]),
-    ] {
-        assert_eq!(watched.ask(&request).await.status, 201);
-        assert!(protected.ask(&request).await.status >= 400);
-    }
-    assert_eq!(upstream.count(), 2 + 5);
-    let counts = [("without_key", 2), ("without_scope", 1), ("mismatches", 1), ("would_refuse", 1)];
-    counted(&watched, &counts).await;
-
-    let text = printed(&watched).await;
-    let start = "Protection would have refused up to 5 requests in 7 days, up to 5 of them today (UTC).\n\
-        On `charges`, 2 had no valid key, 1 named no valid caller, 1 reused the key of a different \
-        request, 1 had too large a body or a wrongly spelled path.\n\
-        A request with two of these reasons counts twice.\nCheck those clients before";
-    assert!(text.starts_with(start) && !text.contains("got a 2xx"), "{text}");
-    assert!(text.contains("logs for `would have refused`"), "{text}");
-    let lines = async || watched.log_text().matches("would have refused").count() == 5;
-    eventually("a line for each request", lines).await;
-
-    watched.signal(Signal::TERM);
-    assert_eq!(watched.exit_code().await, 0);
-    let switched = home.start(&config("mode: protect")).await;
-    counted(&switched, &counts).await;
-    let text = printed(&switched).await;
-    assert!(!text.contains("would have refused") && !text.contains("no promise"), "{text}");
-}
-
-#[tokio::test]
 async fn a_route_is_reported_as_watched_if_its_mode_comes_from_a_file() {
     let (upstream, home) = (Upstream::start(), Home::new());
     std::fs::write(home.file().with_file_name("mode"), "watch").unwrap();
@@ -154,7 +104,7 @@ async fn a_route_is_reported_as_watched_if_its_mode_comes_from_a_file() {
     counted(&gateway, &[("without_key", 1)]).await;
 
     let text = printed(&gateway).await;
-    assert!(text.starts_with("Protection would have refused 1 request in"), "{text}");
+    assert!(text.starts_with("Route charges is not ready"), "{text}");
 }
 
 #[tokio::test]

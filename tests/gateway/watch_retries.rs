@@ -8,8 +8,6 @@ use crate::{
     watch::counted,
 };
 
-const CHECKLIST: &str = include_str!("../../docs/guide/production-checklist.md");
-
 /// Pays, unless the request names a fault.
 fn api() -> Upstream {
     Upstream::scripted(|request| match request.header("x-fault") {
@@ -96,10 +94,9 @@ async fn the_count_of_retries_follows_the_settings_of_the_route() {
 }
 
 #[tokio::test]
-#[ignore = "needs jq: run tests/run.sh"]
-async fn after_an_outage_the_report_begins_with_the_retries_and_the_checklist_lists_them() {
+async fn the_retries_after_an_outage_need_a_decision_and_no_cure() {
     let api = Upstream::always(answer("502 Bad Gateway", "", ""));
-    let (gateway, home) = start(&api, "watch", "").await;
+    let (gateway, _home) = start(&api, "watch", "").await;
     let orders = ["a", "b", "c"].map(|order| post(order).body(order));
     for (earlier, order) in orders.iter().enumerate() {
         assert_eq!(gateway.ask(order).await.status, 502);
@@ -115,22 +112,14 @@ async fn after_an_outage_the_report_begins_with_the_retries_and_the_checklist_li
     eventually("a line for each", async || refusals_in_log(&gateway) == 4).await;
 
     let text = printed(&gateway).await;
-    home.save("gateway.log", gateway.log_text());
-    let command = CHECKLIST.lines().find(|line| line.trim_start().starts_with("jq ")).unwrap();
-    let mut shell = tokio::process::Command::new("bash");
-    let listed = shell.args(["-c", command]).current_dir(home.path()).output().await.unwrap();
 
-    let start = "Protection would have refused up to 4 requests in 7 days, up to 4 of them today (UTC).\n\
-        On `charges`, up to 4 retried after an error or a lost response.\n";
-    assert!(text.starts_with(start) && text.contains("first try may have charged"), "{text}");
-    assert!(!text.contains("counted no request") && !text.contains("got a 2xx"), "{text}");
-    let row = r#"["POST","/v1/charges","127.0.0.1","retry after 502"]"#;
-    assert_eq!(String::from_utf8(listed.stdout).unwrap().trim(), format!("4 {row}"));
-    assert!(CHECKLIST.contains("\"retry after 502\"]"));
+    assert!(text.starts_with("Route charges has had too few requests to tell"), "{text}");
+    assert!(text.contains("Will need a decision:") && !text.contains("Fix first"), "{text}");
+    assert!(text.contains("Up to 4 retries in 7 days followed a lost response"), "{text}");
 }
 
 #[tokio::test]
-async fn the_table_says_yes_only_for_the_retries_that_the_first_line_counts() {
+async fn the_table_says_yes_only_for_the_retries_that_the_verdict_counts() {
     let api = api();
     let (gateway, _home) = start(&api, "watch", ", max_stored_body: 1B").await;
     for (earlier, fault) in ["402", "lost"].into_iter().enumerate() {
@@ -144,10 +133,10 @@ async fn the_table_says_yes_only_for_the_retries_that_the_first_line_counts() {
     let text = printed(&gateway).await;
 
     for part in [
-        "refused up to 1 request in",
+        "Up to 1 retry in",
         "maybe    402, then 201",
         "yes      no response, then 201",
-        "1 response would have been too large to replay. A retry would then get 409",
+        "1 response in 7 days would have been too large to replay. A retry would then get 409",
     ] {
         assert!(text.contains(part), "{text}");
     }
@@ -245,7 +234,10 @@ async fn the_report_says_that_it_can_miss_the_retries_after_an_unknown_outcome()
 
     let text = printed(&gateway).await;
 
-    assert!(text.contains("1 outcome would have been unknown. A retry can then get 409"), "{text}");
+    assert!(
+        text.contains("1 outcome in 7 days would have been unknown. A retry can then get 409"),
+        "{text}"
+    );
 }
 
 #[tokio::test]

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use oncegate_testing::{Gateway, Home, Upstream, ask, eventually, get, keyless::click, post, soon};
+use oncegate_testing::{
+    Gateway, Home, Upstream, ask, eventually, get, keyless::click, post, run, soon,
+};
 
-use crate::support::{Deployment, KazooClient};
+use crate::support::{Deployment, KazooClient, Link, lost_sessions};
 
 const SCOPE: &str = "scope: [X-Api-Key]";
 
@@ -46,6 +48,57 @@ async fn a_duplicate_at_another_gateway_is_counted_and_no_lock_is_taken() {
     assert_eq!([&row["cause"], &row["then"]], ["201", "201"]);
     assert_eq!(upstream.count(), 2);
     assert!(deployment.locks(&mut peer).await.is_empty());
+}
+
+#[tokio::test]
+async fn the_rows_of_one_gateway_stop_the_switch_of_another_until_one_has_switched() {
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await.rules("mode: watch");
+    let homes = [Home::new(), Home::new()];
+    let text = deployment.plan().text();
+    let (one, two) = (homes[0].start_with(&text).await, homes[1].start_with(&text).await);
+    let reload = async |gateway: &Gateway, flags: &[&str]| {
+        let admin = format!("http://{}", gateway.admin);
+        let output = run(&[&["reload", "--admin", &admin], flags].concat()).await;
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    one.ready().await;
+    two.ready().await;
+    assert_eq!(two.ask(&click().to("/v1/charges/search")).await.status, 201);
+    counted(&one, 1, 0).await;
+    for home in &homes {
+        home.change("mode: watch", "mode: protect");
+    }
+
+    let (is_applied, errors) = reload(&one, &[]).await;
+    assert!(!is_applied && errors.contains("`POST /v1/charges/search`"), "{errors}");
+
+    assert!(reload(&one, &["--accept"]).await.0);
+    let (is_applied, errors) = reload(&two, &[]).await;
+    assert!(is_applied && !errors.contains("ready"), "{errors}");
+    assert_eq!(one.ask(&post("k")).await.status, 201);
+    assert!(two.ask(&post("k")).await.is_replay());
+    assert_eq!(upstream.executions("k"), 1);
+}
+
+#[tokio::test]
+async fn a_switch_goes_on_with_a_warning_if_the_counts_cannot_be_read() {
+    let upstream = Upstream::start();
+    let deployment =
+        Deployment::to(upstream.address).await.rules("mode: watch").sessions(1).short_session();
+    let (link, home) = (Link::to(&deployment.ensemble).await, Home::new());
+    let gateway = home.start_with(&deployment.plan().via(&link).text()).await;
+    gateway.ready().await;
+    gateway.ask(&click()).await;
+    counted(&gateway, 1, 0).await;
+    home.change("mode: watch", "mode: protect");
+
+    link.stall();
+    lost_sessions(&gateway, 1).await;
+    let verdict = gateway.reload().await;
+
+    assert_eq!(verdict["message"], "configuration reloaded", "{verdict}");
+    gateway.says("shadow mode was not asked about this switch").await;
 }
 
 #[tokio::test]

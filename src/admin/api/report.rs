@@ -9,6 +9,7 @@ use super::{
     Answered, Api, answer,
     attempts::Attempts,
     held_back::Tables,
+    shadow::add_verdicts,
     status::Gateway,
     sums::{add_refused_retries, add_sums},
     view,
@@ -46,11 +47,18 @@ pub(super) async fn show(
 ) -> Answered {
     let (wanted, api) = (parse(&query.unwrap_or_default())?, &gateway.api);
     api.directory.store_counts().await;
-    let (mut report, tables) = counted(api, wanted.days).await?;
+    let all = api.operator.watched(wanted.days).await?;
+    let (mut report, tables) = counted(api, wanted.days, &all);
     tables.add_keys_to(&mut report, api).await;
     add_sums(&mut report);
+    let needs_recent = wanted.explain || !report.watched_routes.is_empty();
+    let recent = if needs_recent { api.operator.watched(2).await? } else { Vec::new() };
+    if !report.watched_routes.is_empty() {
+        add_verdicts(&mut report, (&all, &recent), &*api.directory, Clock::system().wall());
+    }
     if wanted.explain {
-        let (recent, today) = (counted(api, 2).await?.0, counted(api, 1).await?.0);
+        let today = api.operator.watched(1).await?;
+        let (recent, today) = (counted(api, 2, &recent).0, counted(api, 1, &today).0);
         let stored_5xx = api.failures.count(recent.stored_5xx.values().sum(), &*api.operator).await;
         report.notices = Some(verdict::of_report(Evidence {
             report: &report,
@@ -85,14 +93,14 @@ fn parse(query: &str) -> Result<Wanted, Problem> {
 }
 
 /// Returns a report without blocked keys and sums, and the tables that name those keys.
-async fn counted(api: &Api, days: u32) -> Result<(Report, Tables), Problem> {
+fn counted(api: &Api, days: u32, all: &[Counts]) -> (Report, Tables) {
     let (mut sum, mut tables) = (Counts::default(), Tables::default());
     let mut attempts = Attempts::default();
-    for counts in api.operator.watched(days).await? {
-        let rows = Row::all_in(&counts);
+    for counts in all {
+        let rows = Row::all_in(counts);
         attempts.add(&rows);
         tables.add(rows);
-        sum += counts;
+        sum += counts.clone();
     }
     let now = Clock::system().wall();
     let first_day = (now.as_millis() / MILLIS_PER_DAY + 1).saturating_sub(days.into());
@@ -114,7 +122,7 @@ async fn counted(api: &Api, days: u32) -> Result<(Report, Tables), Problem> {
     attempts.add_to(&mut report, since, now);
     tables.add_counts_to(&mut report);
     add_refused_retries(&mut report, &*api.directory);
-    Ok((report, tables))
+    (report, tables)
 }
 
 fn watched_routes(sum: &Counts) -> ByRoute<WatchedCounts> {

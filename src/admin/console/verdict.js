@@ -54,19 +54,24 @@ export function render() {
   // Good news needs a page that sees everything, and that lists nothing newer than the report.
   const isSure = !own.length && !isAway && unknown?.count === 0 && !errors.isOpen();
   // A route without a success needs no line of its own between a headline and its keys.
-  const isShown = (/** @type {Line} */ { topic }) => (topic === "calm" ? isSure : topic !== "without-success");
+  const isShown = (/** @type {Line} */ { topic, mood }) => {
+    if (topic === "shadow" && mood === "good") return !isAway && !reportTrouble;
+    return topic === "calm" ? isSure : topic !== "without-success";
+  };
   const headlines = withCount(report?.notices.headlines ?? []).filter(isShown);
   const lines = [...headlines, ...own];
-  if (lines.every(({ mood }) => mood === "note")) lines.unshift(waiting());
+  // The verdict of a watched route says nothing about lost responses.
+  if (lines.every(({ topic, mood }) => mood === "note" || (topic === "shadow" && mood !== "warn"))) lines.unshift(waiting());
   const parent = /** @type {HTMLElement} */ (find("verdicts"));
   // Only the texts change, so that the button keeps the focus, and a selection stays.
   list(parent, lines, { id: (/** @type {Line} */ it) => `${it.topic} ${it.route ?? ""}`, version: () => "", create });
-  lines.forEach(({ mood, title, text }, at) => {
+  lines.forEach(({ mood, title, text, details = [] }, at) => {
     const line = parent.children[at];
-    const [heading, paragraph] = line.children;
+    const [heading, paragraph, more] = line.children;
     line.setAttribute("data-mood", mood);
     write(heading, title);
     update(paragraph, withCode(text));
+    update(more, details.map(detail));
   });
   // The unknown keys follow these lines, and must not look like the list of another one.
   const isTheirLine = lines.at(-1)?.topic.startsWith("unknown-");
@@ -85,7 +90,14 @@ function create({ topic }) {
     topic === "blocked-orders" && button(errors.count, "Count the orders’ stored errors"),
     topic === "stored-failures" && button(showFailed, "List those that are still stored"),
   ];
-  return element("div.verdict", {}, element("h2"), element("p", { "aria-live": "off" }), actions);
+  const more = element("div.more", { "aria-live": "off" });
+  return element("div.verdict", {}, element("h2"), element("p", { "aria-live": "off" }), more, actions);
+}
+
+/** @param {import("./words.js").Detail} detail */
+function detail({ heading, text = "", yaml }) {
+  if (heading) return element("h3", {}, heading);
+  return yaml ? element("pre", {}, yaml) : element("p", {}, withCode(text));
 }
 
 /**

@@ -27,7 +27,8 @@ export function badgeOf(key) {
  * @typedef {{ code: string, text: string }} Answer
  * @typedef {{ of: string, risk: string, check?: string, warnings: string[] }} ReleaseAdvice
  * @typedef {{ paid: Answer, retry: Answer, after_resolve?: Answer, after_release: Answer, release?: ReleaseAdvice }} Verdict
- * @typedef {{ topic: string, route?: string, mood: string, count?: number, title: string, text: string }} Notice
+ * @typedef {{ heading?: string, text?: string, yaml?: string }} Detail
+ * @typedef {{ topic: string, route?: string, mood: string, count?: number, title: string, text: string, details?: Detail[] }} Notice
  */
 
 const CAUSES = {

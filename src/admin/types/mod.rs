@@ -9,11 +9,12 @@ mod notice;
 mod report;
 mod requests;
 mod search;
+mod shadow;
 mod status;
 
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
-pub(crate) use self::{key::*, notice::*, report::*, requests::*, search::*, status::*};
+pub(crate) use self::{key::*, notice::*, report::*, requests::*, search::*, shadow::*, status::*};
 
 /// JSON that doesn't fit its type.
 #[derive(Debug, thiserror::Error)]

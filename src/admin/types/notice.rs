@@ -116,6 +116,19 @@ pub(crate) struct Notice {
     pub(crate) title: String,
     /// It can have several lines. Except in a search, which quotes clients, code is between backticks.
     pub(crate) text: String,
+    /// Further paragraphs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) details: Vec<Detail>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Detail {
+    Heading(&'static str),
+    /// Like the text of its notice.
+    Text(String),
+    /// Lines for the configuration file, with their indentation.
+    Yaml(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -195,7 +208,18 @@ impl Notice {
         title: impl Into<String>,
         text: impl Into<String>,
     ) -> Self {
-        Self { topic, route: None, mood, count: None, title: title.into(), text: text.into() }
+        let (title, text) = (title.into(), text.into());
+        Self { topic, route: None, mood, count: None, title, text, details: Vec::new() }
+    }
+
+    /// All of it, for a terminal.
+    pub(crate) fn in_full(&self) -> String {
+        let mut paragraphs = vec![format!("{}. {}", self.title, self.text)];
+        paragraphs.extend(self.details.iter().map(|detail| match detail {
+            Detail::Heading(heading) => format!("{heading}:"),
+            Detail::Text(text) | Detail::Yaml(text) => text.clone(),
+        }));
+        paragraphs.join("\n\n")
     }
 
     pub(crate) fn on(self, route: &str) -> Self {

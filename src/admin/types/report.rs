@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Not};
 
 use serde::{Deserialize, Serialize};
 
-use super::{key::Key, notice::Notice, nullable};
+use super::{key::Key, notice::Notice, nullable, shadow::Shadow};
 
 pub(crate) type ByRoute<T> = BTreeMap<String, T>;
 
@@ -15,6 +15,9 @@ pub(crate) struct Report {
     /// It keeps the counts of a route after its switch to protection.
     pub(crate) routes: ByRoute<WatchedCounts>,
     pub(crate) watched_routes: Vec<String>,
+    /// For each of those routes.
+    #[serde(default)]
+    pub(crate) shadow: ByRoute<Shadow>,
     pub(crate) keyless_routes: Vec<String>,
     /// Their clients choose all keys, and so can take a new one after a decline.
     pub(crate) client_key_routes: Vec<String>,

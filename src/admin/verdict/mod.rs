@@ -22,7 +22,10 @@ pub(crate) mod words;
 pub(crate) use self::{
     paid::{Payments, paid},
     release::{hold, releasable, release, too_early},
-    report::{Evidence, advice_about_blocked, blocks, is_second_payment, of_report},
+    report::{
+        Evidence, advice_about_blocked, blocks, is_second_payment, not_ready, of_report,
+        shadow_verdict, unproven_cure,
+    },
     retry::{Moment, retry, retry_of_undecided},
     search::{are_different_callers, of_search},
     status::of_status,

@@ -12,10 +12,14 @@ use crate::admin::{
 pub(crate) struct Reload {
     #[command(flatten)]
     api: ApiArguments,
+    /// Protect a watched route even if `oncegate report` calls it not ready. The requests in its rows then fail.
+    #[arg(long)]
+    accept: bool,
 }
 
-pub(in crate::cli) async fn reload(Reload { api }: &Reload) -> Result<Output, Failed> {
-    let reply = client(api)?.post("/reload", &Empty {}).await?;
+pub(in crate::cli) async fn reload(Reload { api, accept }: &Reload) -> Result<Output, Failed> {
+    let target = if *accept { "/reload?accept=true" } else { "/reload" };
+    let reply = client(api)?.post(target, &Empty {}).await?;
     if api.json {
         return Output::as_arrived(&reply);
     }

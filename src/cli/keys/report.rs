@@ -108,7 +108,7 @@ pub(in crate::cli) async fn report(Report { api, days }: &Report) -> Result<Outp
 }
 
 /// Adds the command that shows more.
-fn headline(Notice { topic, title, text, .. }: &Notice, report: &types::Report) -> String {
+fn headline(notice @ Notice { topic, .. }: &Notice, report: &types::Report) -> String {
     let more = if matches!(topic, Topic::UnknownPayments | Topic::UnknownEvents) {
         " See `oncegate keys list --state unknown`."
     } else if *topic == Topic::StoredFailures {
@@ -118,8 +118,8 @@ fn headline(Notice { topic, title, text, .. }: &Notice, report: &types::Report) 
     } else {
         ""
     };
-    let gap = if *topic == Topic::Shadow { "\n" } else { " " };
-    format!("{title}.{gap}{text}{more}\n")
+    let gap = if notice.details.is_empty() { "" } else { "\n" };
+    format!("{}{more}\n{gap}", notice.in_full())
 }
 
 /// `None` for a zero that would only distract.

@@ -2,13 +2,15 @@
 
 use http::{Method, Request, header};
 use oncegate_core::domain::Code;
+use oncegate_tower::idempotency::Protection;
 
 use super::{Config, Route, bypass::identity_changes};
 use crate::gateway::Router;
 
 /// The gateway's router, over the routes of a file.
 pub(crate) struct Finder<'a> {
-    routes: &'a [Route],
+    /// The protection of each route.
+    rules: Vec<Option<&'a Protection>>,
     router: Router,
 }
 
@@ -23,9 +25,24 @@ pub(crate) struct Refused {
 
 impl Config {
     pub(crate) fn finder(&self) -> Finder<'_> {
-        let conditions = self.routes.iter().map(|route| (&route.matching, route.keyed_methods()));
-        Finder { routes: &self.routes, router: Router::new(conditions) }
+        self.finder_with(|route| route.idempotency.as_ref())
     }
+
+    /// The router that the file would have if each watched route protected.
+    pub(crate) fn finder_after_switch(&self) -> Finder<'_> {
+        self.finder_with(|route| route.idempotency.as_ref().or(route.watched.as_ref()))
+    }
+
+    fn finder_with(&self, rules_of: fn(&Route) -> Option<&Protection>) -> Finder<'_> {
+        let rules: Vec<_> = self.routes.iter().map(rules_of).collect();
+        let conditions = self.routes.iter().zip(&rules);
+        let conditions = conditions.map(|(route, rules)| (&route.matching, keyed_methods(*rules)));
+        Finder { router: Router::new(conditions), rules }
+    }
+}
+
+fn keyed_methods(rules: Option<&Protection>) -> &[Method] {
+    rules.map_or(&[], |rules| &rules.methods)
 }
 
 // === impl Finder ===
@@ -47,14 +64,13 @@ impl Finder<'_> {
         let request =
             request.body(()).map_err(|error| Refused { code: None, text: error.to_string() })?;
         let could_guard = |route: usize| {
-            let mut keyed = self.routes[route].keyed_methods().iter();
+            let mut keyed = keyed_methods(self.rules[route]).iter();
             keyed.any(|keyed| keyed.as_str().eq_ignore_ascii_case(method.as_str()))
         };
         let guards_like = |own: usize, other: usize| {
-            let (own, other) = (&self.routes[own], &self.routes[other]);
-            let both = own.idempotency.as_ref().zip(other.idempotency.as_ref());
-            own.is_keyed(method)
-                && both.is_some_and(|(own, other)| identity_changes(own, other).is_empty())
+            self.rules[own].zip(self.rules[other]).is_some_and(|(own, other)| {
+                own.methods.contains(method) && identity_changes(own, other).is_empty()
+            })
         };
         let selected = self.router.select(&request, could_guard, guards_like, |_| true);
         selected.map_err(|problem| Refused {

@@ -7,12 +7,12 @@ use std::{
 
 use http::header;
 use oncegate_core::domain::{KeyId, NotResent, Probed, StoredKey, Timestamp, Unidentified};
-use oncegate_ledger::{BoxFuture, Entry};
+use oncegate_ledger::{BoxFuture, Counts, Entry};
 use oncegate_tower::arbiter::Inquired;
 
 use crate::admin::{
-    Directory, KeyName, NameError, Reloaded,
-    types::{Route, Unprotected},
+    Directory, KeyName, NameError, Reloaded, Unready,
+    types::{ByRoute, Obstacles, Route, Unprotected},
 };
 
 /// Knows key number 1, and records every name that it is asked for.
@@ -151,6 +151,14 @@ impl Directory for Numbered {
         Vec::new()
     }
 
+    fn watched_since(&self, _route: &str) -> Option<Timestamp> {
+        None
+    }
+
+    fn obstacles(&self, _recent: &[Counts]) -> ByRoute<Obstacles> {
+        ByRoute::new()
+    }
+
     fn would_refuse_retry(&self, _route: &str, _first: &str) -> bool {
         false
     }
@@ -167,7 +175,7 @@ impl Directory for Numbered {
         Vec::new()
     }
 
-    fn reload(&self) -> BoxFuture<'_, Result<Reloaded, Vec<String>>> {
+    fn reload(&self, _unready: Unready) -> BoxFuture<'_, Result<Reloaded, Vec<String>>> {
         Box::pin(async { Err(vec!["this program has no file to reload".to_owned()]) })
     }
 

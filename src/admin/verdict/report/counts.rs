@@ -2,9 +2,9 @@
 
 use oncegate_tower::watch::Row;
 
-use super::{blocked::unpaid_orders, shadow::Shadow};
+use super::{blocked::unpaid_orders, shadow::routes_with};
 use crate::admin::{
-    types::{ByRoute, HeldBackSums, Mood, Notice, Report, Topic},
+    types::{ByRoute, HeldBackSums, Mood, Notice, Report, ShadowVerdict, Topic},
     verdict::words::{printable, routes_named},
 };
 
@@ -126,21 +126,16 @@ fn in_shadow_mode(report: &Report) -> impl Iterator<Item = Notice> {
 }
 
 fn switch_advice(report: &Report) -> String {
-    // Nothing is known about a route that has had no request.
-    let routes = report.watched_routes.iter().filter(|route| report.routes.contains_key(*route));
-    let routes: Vec<_> = routes.map(|route| printable(route)).collect();
-    let step = format!("write `mode: protect` for {}", routes.join(", "));
+    let ready: Vec<_> = routes_with(report, ShadowVerdict::Ready).map(|it| printable(it)).collect();
     if report.watched_routes.is_empty() {
         "No route is in shadow mode now.".to_owned()
-    } else if routes.is_empty() {
-        format!(
-            "Shadow mode has ended on {}.",
-            routes_named(report.routes.keys()).unwrap_or_default()
-        )
-    } else if Shadow::of(report).total() == 0 {
-        format!("To stop them, {step}.")
+    } else if !report.watched_routes.iter().any(|route| report.routes.contains_key(route)) {
+        let routes = routes_named(report.routes.keys()).unwrap_or_default();
+        format!("Shadow mode has ended on {routes}.")
+    } else if ready.is_empty() {
+        "To stop them, write `mode: protect` once a route is ready (see above).".to_owned()
     } else {
-        format!("First check the clients that protection would refuse (see above). Then {step}.")
+        format!("To stop them, write `mode: protect` for {}.", ready.join(", "))
     }
 }
 

@@ -5,13 +5,17 @@ mod counts;
 mod shadow;
 mod unknown;
 
-pub(crate) use self::blocked::{advice_about_blocked, blocks, is_second_payment};
-use self::shadow::Shadow;
+pub(crate) use self::{
+    blocked::{advice_about_blocked, blocks, is_second_payment},
+    shadow::{not_ready, shadow_verdict, unproven_cure},
+};
 use super::{
     status::{of_status, routes_where, was_unprotected},
-    words::{code, counted, grouped, minute, printable, sentences, several},
+    words::{code, counted, grouped, minute, printable, routes_named, sentences, several},
 };
-use crate::admin::types::{Mood, Notice, Report, ReportNotices, Status, SwitchedOff, Topic};
+use crate::admin::types::{
+    Mood, Notice, Report, ReportNotices, ShadowVerdict, Status, SwitchedOff, Topic,
+};
 
 /// What is known about the gateways.
 #[derive(Clone, Copy, Debug)]
@@ -40,10 +44,7 @@ pub(crate) fn of_report(evidence: Evidence<'_>) -> ReportNotices {
         let title = format!("No request has succeeded today on {routes}");
         Notice::new(Topic::WithoutSuccess, Mood::Note, title, "Some have failed there.")
     }));
-    // Only today's refusals come before good news. A client that was repaired doesn't keep that away for a week.
-    let (urgent, earlier): (Vec<_>, Vec<_>) =
-        Shadow::notice(evidence).into_iter().partition(|notice| notice.mood == Mood::Warn);
-    headlines.extend(urgent.into_iter().chain(calm).chain(earlier));
+    headlines.extend(shadow::notices(report).into_iter().chain(calm));
     headlines.extend(blocked::paid_orders(report));
     let ended = status.into_iter().flat_map(|status| &status.was_unprotected);
     headlines.extend(was_unprotected(ended.filter(|it| it.until >= report.since)).map(|text| {
@@ -114,11 +115,12 @@ fn calm(evidence @ Evidence { report, today, .. }: Evidence<'_>, status: &Status
         awaiting.map(|it| counted(it, "key is", "keys are") + " unknown until a retry comes."),
         earlier_failures(evidence),
         has_blocked.then(|| "Requests were blocked. See below.".to_owned()),
-        Shadow::calm_note(evidence),
+        routes_named(&report.watched_routes)
+            .map(|routes| format!("Shadow mode doesn't stop duplicates on {routes}.")),
     ]);
     let is_good = succeeded > 0
         && without.is_none()
-        && !Shadow::of(today).may_refuse()
+        && shadow::routes_with(report, ShadowVerdict::NotReady).next().is_none()
         && of_status(status).iter().all(|notice| notice.mood != Mood::Bad);
     // A blocked request or an older 5xx can still need a person, so the title speaks only of lost responses.
     let title = "No payment with a lost response is waiting for your decision";

@@ -1,144 +1,182 @@
-//! Says which requests protection would refuse on the routes that are still in shadow mode, and why.
+//! Says whether each route in shadow mode is ready for protection, and what stands in the way.
 
-use super::{Evidence, days};
+use oncegate_tower::watch::Objection;
+
+use super::days;
 use crate::admin::{
-    types::{Mood, Notice, Report, Topic, WatchedCounts},
-    verdict::words::{code, grouped, routes_named, sentences, several},
+    types::{
+        Detail, FixFirst, Mood, Notice, Obstacles, Report, Shadow, ShadowVerdict, Topic,
+        WatchedCounts,
+    },
+    verdict::words::{code, counted, minute, printable, sentences, several},
 };
 
-const ABOUT_RETRIES: &str = "Such a retry would get the stored error, or 409 until somebody decides. Its first \
-    try may have charged, so it also counts as a duplicate.\n\
-    If your API knows that nothing was charged, let it return 503 with `Retry-After`, but never after a timeout. \
-    See docs/guide/production-checklist.md#cure-the-requests-that-would-be-refused";
+/// With fewer good requests, a client that sends one in thirty may well not have called.
+const ENOUGH_REQUESTS: u64 = 100;
 
-const COUNTED_TWICE: &str = "A request with two of these reasons counts twice.";
+const ABOUT_RETRIES: &str = "Protection stops such a retry, because its first try may have charged. It gets the stored \
+    error, or 409 until somebody decides. If your API knows that nothing was charged, let it return 503 with \
+    `Retry-After`, but never after a timeout.";
 
-const ADVICE: &str = "Check those clients before you write `mode: protect`, because a route can't return to \
-    shadow mode while it has keys. The way back is `mode: retire`.\n\
-    To find them, search the gateways' logs for `would have refused`. Requests of strangers, such as scanners, \
-    count too.";
+const OTHER_CURES: &str = "A row counts for 24 hours after its last request, or until the gateway's file has its cure. \
+    To find a client, search the gateways' logs for `would have refused`. For other cures, see \
+    docs/guide/production-checklist.md#cure-the-requests-that-would-be-refused";
 
-/// The counts of the routes that are still in shadow mode.
-pub(super) struct Shadow<'a>(Vec<(&'a String, &'a WatchedCounts)>);
-
-/// The requests of a route that protection would refuse. Each number has the words before and after it.
-fn refusals(counts: &WatchedCounts) -> [(&'static str, u64, &'static str); 5] {
-    [
-        ("", counts.without_key, "had no valid key"),
-        ("", counts.without_scope, "named no valid caller"),
-        ("", counts.mismatches, "reused the key of a different request"),
-        ("", counts.would_refuse, "had too large a body or a wrongly spelled path"),
-        ("up to ", retries(counts), "retried after an error or a lost response"),
-    ]
+/// One obstacle is enough, however few requests came.
+pub(crate) fn shadow_verdict(obstacles: &Obstacles, succeeded: u64) -> ShadowVerdict {
+    if !obstacles.fix_first.is_empty() {
+        ShadowVerdict::NotReady
+    } else if succeeded < ENOUGH_REQUESTS {
+        ShadowVerdict::TooFewRequests
+    } else {
+        ShadowVerdict::Ready
+    }
 }
 
-fn retries(counts: &WatchedCounts) -> u64 {
-    counts.refused_retries.unwrap_or_default()
+/// The notice about a route with obstacles, for the report and for the switch alike.
+pub(crate) fn not_ready(route: &str, obstacles: &Obstacles) -> Notice {
+    let title = format!("Route {} is not ready for protection", printable(route));
+    let text = "In the last 24 hours, the API has accepted requests that protection would refuse.";
+    let mut details = vec![Detail::Heading("Fix first")];
+    details.extend(obstacles.fix_first.iter().flat_map(|row| about_row(route, row)));
+    details.push(Detail::Text(OTHER_CURES.to_owned()));
+    Notice { details, ..Notice::new(Topic::Shadow, Mood::Warn, title, text).on(route) }
 }
 
-// === impl Shadow ===
+/// What the reader must know if a change of the file has ended some rows.
+pub(crate) fn unproven_cure(obstacles: &Obstacles) -> Option<String> {
+    let requests = several(obstacles.under_other_settings, "request");
+    (obstacles.under_other_settings > 0).then(|| {
+        format!(
+            "Other settings would have refused {requests} in the last 24 hours. Only the next request of each such \
+             client shows whether the change has cured that."
+        )
+    })
+}
 
-impl<'a> Shadow<'a> {
-    pub(super) fn of(report: &'a Report) -> Self {
-        let routes = report.routes.iter();
-        Self(routes.filter(|(route, _)| report.watched_routes.contains(route)).collect())
-    }
-
-    fn count(&self, number: impl Fn(&WatchedCounts) -> u64) -> u64 {
-        self.0.iter().map(|(_, counts)| number(counts)).sum()
-    }
-
-    /// How many requests protection would have refused. One with two reasons counts twice.
-    pub(super) fn total(&self) -> u64 {
-        self.count(|counts| refusals(counts).iter().map(|(_, count, _)| count).sum())
-    }
-
-    /// Also if a duplicate may be the retry of an unknown key that shadow mode has not recognised.
-    pub(super) fn may_refuse(&self) -> bool {
-        self.total() > 0
-            || self.count(|it| it.would_be_unknown) > 0 && self.count(|it| it.duplicates) > 0
-    }
-
-    /// The gateway counts a request's size or path even if it has counted its key or its caller.
-    fn may_count_twice(&self) -> bool {
-        let for_size_or_path = self.count(|it| it.would_refuse);
-        0 < for_size_or_path && for_size_or_path < self.total()
-    }
-
-    /// Like `up to 3`.
-    fn amount(&self) -> String {
-        let may_be_less = self.count(retries) > 0 || self.may_count_twice();
-        format!("{}{}", if may_be_less { "up to " } else { "" }, grouped(self.total()))
-    }
-
-    /// The headline, if protection would have refused a request. Only today's requests make it a warning.
-    pub(super) fn notice(Evidence { report, today, .. }: Evidence<'a>) -> Option<Notice> {
-        let (today, all) = (Self::of(today), Self::of(report));
-        // Today's counts were read later, so they can be higher.
-        let all = if today.total() > all.total() { &today } else { &all };
-        let title = format!(
-            "Protection would have refused {} {} in {}, {} of them today (UTC)",
-            all.amount(),
-            if all.total() == 1 { "request" } else { "requests" },
-            days(report),
-            today.amount(),
-        );
-        let mut lines: Vec<_> =
-            all.0.iter().filter_map(|(route, it)| about_route(route, it)).collect();
-        lines.extend(all.may_count_twice().then(|| COUNTED_TWICE.to_owned()));
-        lines.extend((all.count(retries) > 0).then(|| ABOUT_RETRIES.to_owned()));
-        lines.push(ADVICE.to_owned());
-        lines.extend(all.blind_spots());
-        let mood = if today.total() > 0 { Mood::Warn } else { Mood::Note };
-        (all.total() > 0).then(|| Notice::new(Topic::Shadow, mood, title, lines.join("\n")))
-    }
-
-    /// What good news must add about shadow mode. `None` if no route is in that mode.
-    pub(super) fn calm_note(Evidence { report, today, .. }: Evidence<'a>) -> Option<String> {
-        let routes = routes_named(&report.watched_routes)?;
-        let all = Self::of(report);
-        let mut note = vec![format!("Shadow mode doesn't stop duplicates on {routes}.")];
-        if all.total() + Self::of(today).total() == 0 {
-            note.extend(all.blind_spots());
-            note.push(format!(
-                "It counted no request in {} that protection would refuse. That is no promise, because a rare \
-                 client may not have called yet.",
-                days(report)
-            ));
+/// One for each watched route. Those that need work come first.
+pub(super) fn notices(report: &Report) -> Vec<Notice> {
+    let notice = |route: &String| match report.shadow.get(route) {
+        Some(shadow) => about_route(route, shadow, report),
+        None => {
+            let title = format!(
+                "This gateway is too old to tell whether route {} is ready",
+                printable(route)
+            );
+            Notice::new(Topic::Shadow, Mood::Unseen, title, "Ask a newer one.").on(route)
         }
-        Some(sentences(note.into_iter().map(Some)))
-    }
+    };
+    let mut notices: Vec<_> = report.watched_routes.iter().map(notice).collect();
+    notices.sort_by_key(|notice| notice.mood);
+    notices
+}
 
-    /// The retries that shadow mode can't count.
-    fn blind_spots(&self) -> impl Iterator<Item = String> {
-        // A stored status doesn't show that a rule has made its outcome unknown. And a retry is never compared
-        // if its own response releases the key.
-        let unknown = self.count(|it| it.would_be_unknown);
-        let missed = (unknown > 0 && self.count(retries) == 0).then(|| {
-            format!(
-                "{} would have been unknown. A retry can then get 409, and shadow mode doesn't recognise each \
-                 such retry.",
-                several(unknown, "outcome")
-            )
-        });
-        // The ledger doesn't say which keys had such a response.
-        let large = self.count(|it| it.not_replayable);
-        let uncounted = (large > 0).then(|| {
-            format!(
-                "{} would have been too large to replay. A retry would then get 409, and shadow mode can't \
-                 count that as refused.",
-                several(large, "response")
-            )
-        });
-        missed.into_iter().chain(uncounted)
+/// The watched routes with this verdict.
+pub(super) fn routes_with(
+    report: &Report,
+    verdict: ShadowVerdict,
+) -> impl Iterator<Item = &String> {
+    report.shadow.iter().filter(move |(_, it)| it.verdict == verdict).map(|(route, _)| route)
+}
+
+fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
+    let (name, succeeded) = (printable(route), shadow.succeeded);
+    let evidence = format!(
+        "In the last 24 hours, protection would have refused no request that the API accepted. It would have \
+         handled {} in {}",
+        several(succeeded, "successful request"),
+        days(report)
+    );
+    let mut notice = match shadow.verdict {
+        ShadowVerdict::NotReady => not_ready(route, &shadow.obstacles),
+        ShadowVerdict::TooFewRequests => {
+            let title = format!("Route {name} has had too few requests to tell");
+            let text = format!("{evidence}, and a verdict needs {ENOUGH_REQUESTS}.");
+            Notice::new(Topic::Shadow, Mood::Unseen, title, text).on(route)
+        }
+        ShadowVerdict::Ready => {
+            let title = format!("Route {name} is ready for protection");
+            let text = format!(
+                "{evidence}. That is no promise for a client that has not called in that time."
+            );
+            Notice::new(Topic::Shadow, Mood::Good, title, text).on(route)
+        }
+    };
+    let watched = format!("It has been watched for {}.", time_watched(shadow.watched_minutes));
+    notice.text = sentences([Some(watched), Some(notice.text), unproven_cure(&shadow.obstacles)]);
+    let decisions = report.routes.get(route).map_or_default(|it| decisions(it, &days(report)));
+    if !decisions.is_empty() {
+        notice.details.push(Detail::Heading("Will need a decision"));
+        notice.details.extend(decisions.into_iter().map(Detail::Text));
+    }
+    notice
+}
+
+fn time_watched(minutes: u64) -> String {
+    match minutes {
+        0 => "less than a minute".to_owned(),
+        1..120 => several(minutes, "minute"),
+        120..2880 => several(minutes / 60, "hour"),
+        _ => several(minutes / 1440, "day"),
     }
 }
 
-/// `None` if protection would have refused no request of the route.
-fn about_route(route: &str, counts: &WatchedCounts) -> Option<String> {
-    let reasons = refusals(counts).into_iter().filter(|(_, count, _)| *count > 0);
-    let reasons: Vec<_> = reasons
-        .map(|(up_to, count, reason)| format!("{up_to}{} {reason}", grouped(count)))
-        .collect();
-    (!reasons.is_empty()).then(|| format!("On {}, {}.", code(route), reasons.join(", ")))
+fn about_row(route: &str, row: &FixFirst) -> Vec<Detail> {
+    let place = match row.method.as_ref().zip(row.path.as_ref()) {
+        Some((method, path)) => code(&format!("{method} {path}")),
+        None => "Other paths".to_owned(),
+    };
+    let last = row.last_seen_at.as_deref().map_or_else(|| "today or yesterday".to_owned(), minute);
+    let mut text = format!(
+        "{place}: {} {}, last seen {last}.\n{}",
+        several(row.count, "request"),
+        Objection::named(&row.reason).map_or("would be refused", in_words),
+        printable(&row.cure)
+    );
+    let Some(yaml) = &row.unprotected_route else { return vec![Detail::Text(text)] };
+    text.extend([
+        "\nOr, only if this path moves no money, put this route above ",
+        &code(route),
+        ":",
+    ]);
+    let lines: Vec<_> = yaml.lines().map(printable).collect();
+    vec![Detail::Text(text), Detail::Yaml(lines.join("\n"))]
+}
+
+const fn in_words(objection: Objection) -> &'static str {
+    match objection {
+        Objection::KeyMissing => "had no key",
+        Objection::KeyInvalid => "had an invalid key",
+        Objection::ScopeMissing => "named no caller",
+        Objection::Unverified => "did not pass the verifier",
+        Objection::KeyReused => "reused the key of a different request",
+        Objection::TooLarge => "had too large a body",
+        Objection::Spelling => "had another spelling of a protected path",
+        Objection::Ambiguous => "had an ambiguous path or method",
+        Objection::SizeOrPath => "had too large a body or a wrongly spelled path",
+    }
+}
+
+/// What protection would leave to a person. Stopping these retries is its purpose, so they count against no route.
+fn decisions(counts: &WatchedCounts, days: &str) -> Vec<String> {
+    // A stored status doesn't show that a rule has made its outcome unknown, and a retry is never compared if its own
+    // response releases the key. So there can be outcomes whose retries are not counted.
+    let unknown = (counts.would_be_unknown > 0).then(|| {
+        let outcomes = several(counts.would_be_unknown, "outcome");
+        format!("{outcomes} in {days} would have been unknown. A retry can then get 409.")
+    });
+    let retries = counts.refused_retries.filter(|count| *count > 0).map(|count| {
+        let retries = counted(count, "retry", "retries");
+        format!(
+            "Up to {retries} in {days} followed a lost response or a stored error. {ABOUT_RETRIES}"
+        )
+    });
+    // The ledger doesn't say which keys had such a response.
+    let large = (counts.not_replayable > 0).then(|| {
+        let responses = several(counts.not_replayable, "response");
+        format!(
+            "{responses} in {days} would have been too large to replay. A retry would then get 409."
+        )
+    });
+    [unknown, retries, large].into_iter().flatten().collect()
 }

@@ -3,8 +3,8 @@
 use super::order;
 use crate::admin::{
     types::{
-        Attempts, BlockedKey, Mood, Notice, Report, Retry, Route, Status, SwitchedOff, Topic,
-        Undecided, WatchedCounts,
+        self, Attempts, BlockedKey, FixFirst, Mood, Notice, Obstacles, Report, Retry, Route,
+        Status, SwitchedOff, Topic, Undecided, WatchedCounts,
     },
     verdict::{Evidence, of_report, of_status},
 };
@@ -55,8 +55,21 @@ fn block(report: &mut Report, cause: &str, status: u16) {
     });
 }
 
-fn watch(report: &mut Report, counts: WatchedCounts) {
-    (report.watched_routes, report.routes) = (vec!["pay".into()], [("pay".into(), counts)].into());
+/// Puts the route into shadow mode, with this many good requests and this many rows.
+fn watch(report: &mut Report, succeeded: u64, rows: usize) {
+    let row = FixFirst {
+        method: Some("POST".into()),
+        path: Some("/a`b\n".into()),
+        reason: "key-missing".into(),
+        count: 3,
+        last_seen_at: None,
+        cure: "Cure it.".into(),
+        unprotected_route: Some("  - name: a\n    upstream: \u{1b}[2J".into()),
+    };
+    let obstacles = Obstacles { fix_first: vec![row; rows], under_other_settings: 0 };
+    let verdict = crate::admin::verdict::shadow_verdict(&obstacles, succeeded);
+    let shadow = types::Shadow { verdict, watched_minutes: 4400, succeeded, obstacles };
+    (report.watched_routes, report.shadow) = (vec!["pay".into()], [("pay".into(), shadow)].into());
 }
 
 #[test]
@@ -64,7 +77,7 @@ fn only_successes_and_nothing_wrong_make_a_report_good() {
     use Mood::{Bad, Good, Note, Unseen, Warn};
     use Topic::*;
     type Change = fn(&mut Report, &mut Status);
-    let table: [(Change, &[(Topic, Mood)]); 16] = [
+    let table: [(Change, &[(Topic, Mood)]); 19] = [
         (|_, _| {}, &[(Calm, Good)]),
         (|report, _| report.attempts.clear(), &[(Calm, Unseen)]),
         (
@@ -95,10 +108,10 @@ fn only_successes_and_nothing_wrong_make_a_report_good() {
         (|report, _| block(report, "key-reused", 202), &[(BlockedOrders, Warn)]),
         (|report, _| block(report, "key-reused", 201), &[(Calm, Good), (PaidOrders, Note)]),
         (|report, _| report.blocked_keys_complete = false, &[(BlockedOrders, Warn)]),
-        (
-            |report, _| watch(report, WatchedCounts { without_key: 1, ..WatchedCounts::default() }),
-            &[(Shadow, Warn), (Calm, Unseen)],
-        ),
+        (|report, _| watch(report, 0, 1), &[(Shadow, Warn), (Calm, Unseen)]),
+        (|report, _| watch(report, 5000, 1), &[(Shadow, Warn), (Calm, Unseen)]),
+        (|report, _| watch(report, 99, 0), &[(Shadow, Unseen), (Calm, Good)]),
+        (|report, _| watch(report, 100, 0), &[(Shadow, Good), (Calm, Good)]),
     ];
     for (row, (change, expected)) in table.into_iter().enumerate() {
         let lines: Vec<_> = headlines(change).iter().map(|it| (it.topic, it.mood)).collect();
@@ -125,29 +138,34 @@ fn the_headline_says_for_each_route_what_its_retries_get() {
 }
 
 #[test]
-fn the_number_of_refusals_is_exact_unless_a_request_can_have_two_reasons() {
-    let shadow = |without_key, would_refuse| {
-        let counts = WatchedCounts { without_key, would_refuse, ..WatchedCounts::default() };
-        headlines(|report, _| watch(report, counts)).remove(0)
-    };
-    for exact in [shadow(2, 0), shadow(0, 2)] {
-        assert!(
-            exact.title.contains("refused 2 requests") && !exact.text.contains("twice"),
-            "{exact:?}"
-        );
-    }
-    let doubtful = shadow(1, 1);
-    assert!(doubtful.title.contains("refused up to 2 requests in 7 days"), "{doubtful:?}");
-    assert!(doubtful.text.contains("counts twice"), "{doubtful:?}");
+fn retries_need_a_decision_but_leave_their_route_ready() {
+    let lines = headlines(|report, _| {
+        watch(report, 100, 0);
+        let counts = WatchedCounts { refused_retries: Some(2), ..WatchedCounts::default() };
+        report.routes.insert("pay".into(), counts);
+    });
+    let text = lines[0].in_full();
+    assert!(
+        text.starts_with("Route pay is ready for protection. It has been watched for 3 days."),
+        "{text}"
+    );
+    assert!(text.contains("Will need a decision:\n\nUp to 2 retries in 7 days"), "{text}");
 }
 
 #[test]
-fn a_route_that_has_left_shadow_mode_is_left_out() {
-    let lines = headlines(|report, _| {
-        watch(report, WatchedCounts { mismatches: 2, ..WatchedCounts::default() });
-        report.watched_routes.clear();
-    });
-    assert_eq!(lines.iter().map(|it| it.mood).collect::<Vec<_>>(), [Mood::Good]);
+fn a_row_cannot_control_a_terminal() {
+    let text = headlines(|report, _| watch(report, 0, 1))[0].in_full();
+    assert!(
+        text.contains("`POST /a%60b\u{fffd}`: 3 requests had no key, last seen today or"),
+        "{text}"
+    );
+    assert!(text.contains("\n  - name: a\n    upstream: \u{fffd}[2J\n"), "{text}");
+}
+
+#[test]
+fn a_gateway_without_verdicts_is_not_taken_for_ready() {
+    let lines = headlines(|report, _| report.watched_routes.push("pay".into()));
+    assert_eq!((lines[0].topic, lines[0].mood), (Topic::Shadow, Mood::Unseen));
 }
 
 #[test]
@@ -184,15 +202,6 @@ fn a_5xx_of_yesterday_stays_in_the_headline() {
 
     assert_eq!(lines.len(), 1, "{lines:?}");
     assert!(lines[0].title.starts_with("1 payment got a 5xx today or yesterday"), "{lines:?}");
-}
-
-#[test]
-fn a_refusal_that_shadow_mode_counted_yesterday_follows_the_good_news() {
-    let counts = WatchedCounts { without_key: 3, ..WatchedCounts::default() };
-    let lines = of_yesterday(|report| watch(report, counts));
-
-    assert_eq!(lines.iter().map(|it| it.mood).collect::<Vec<_>>(), [Mood::Good, Mood::Note]);
-    assert!(format!("{lines:?}").contains("0 of them today"), "{lines:?}");
 }
 
 #[test]

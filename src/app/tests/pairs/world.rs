@@ -29,7 +29,7 @@ use tower::ServiceExt;
 
 use super::{api::Api, route::Route};
 use crate::{
-    admin::Starting,
+    admin::{Starting, Unready},
     app::{
         assemble::{Assembled, Process, assemble},
         build,
@@ -156,7 +156,7 @@ impl Controls {
     pub(super) async fn reload(&mut self, route: &Route) -> Result<(), String> {
         let file = NamedTempFile::new().unwrap();
         fs::write(&file, route.file()).unwrap();
-        let verdict = self.running.reload(Some(file.path())).await;
+        let verdict = self.running.reload(Some(file.path()), Unready::Refuse).await;
         verdict.map(drop).map_err(|reasons| reasons.join("\n"))
     }
 
