@@ -12,6 +12,7 @@
 #                   `token` is `memory` with 500 bytes in `Authorization`, beside the API key.
 #                   `breaker` is `memory` with a closed circuit breaker.
 #                   `bytes` and `json` are `memory` with a body of 1 KB, without and with `body: json`.
+#                   `shadow` is `memory` with `mode: watch`, and `keyless` the same without a key.
 #                   `production` is a new key with the file of `init --production` for ZooKeeper, which has an
 #                   access log, secrets and references, and connects to the API for each payment. Its payment
 #                   and its response have 1 KB of JSON. Of two programs, both get the file of BEFORE.

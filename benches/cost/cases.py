@@ -84,7 +84,7 @@ class Case:
         return not self.is_retry and (self.key is None or "{" in self.key)
 
     def request(self, number: int) -> bytes:
-        path = "/v1/charges" if self.key else "/v1/reports"
+        path = "/v1/charges" if self.key or self.settings else "/v1/reports"
         key = f"Idempotency-Key: {self.key.format(number)}\r\n" if self.key else ""
         head = (
             f"POST {path} HTTP/1.1\r\nHost: api.example.com\r\nX-Api-Key: caller-0001\r\n"
@@ -102,6 +102,8 @@ CASES = (
     Case("breaker", "memory", has_breaker=True),
     Case("bytes", "memory", body=CART),
     Case("json", "memory", body=CART, settings="fingerprint: { body: json }"),
+    Case("shadow", "memory", settings="mode: watch"),
+    Case("keyless", "memory", key=None, settings="mode: watch"),
     Case("file", "file"),
     Case("zookeeper", "zookeeper"),
     Case("production", "zookeeper", body=ORDER, response_body=ORDER, is_from_init=True),
