@@ -44,8 +44,10 @@ fn remedy(route: &Route, config: &Config, at: usize, file: &Path) -> Option<Stri
     let mut settings = vec!["mode: retire".to_owned(), format!("namespace: {namespace}")];
     settings.extend(copied.map(entry_in_one_line));
     Some(format!(
-        "To let the requests of route `{}` through now, retire it: add this line to it, and reload. Retries of new \
-         requests then run again, so do this only if its path moves no money.\n\n    idempotency: {{ {} }}",
+        // The line stands alone, because a command appends the error's code to the last one.
+        "To let the requests of route `{}` through now, add this line to it, and reload:\n\n    \
+         idempotency: {{ {} }}\n\n\
+         Retries of new requests then run again, so do this only if its path moves no money.",
         route.name,
         settings.join(", ")
     ))
