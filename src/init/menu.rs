@@ -20,8 +20,9 @@ pub(super) struct Flags {
     /// The methods that pay, like `POST` or `PUT,PATCH`. For `keys`, `order`, `form` and `watch`.
     #[arg(long, value_name = "METHODS")]
     pub(super) method: Option<String>,
-    /// What proves that nothing was paid: a status like `402`, a field of a 2xx like `/status=declined`, one of another status like
-    /// `400:/message=declined`, or `none`. Commas separate several. The order can then be paid again. By default `402`.
+    /// What proves that nothing was paid: a status like `402`, a field of a 2xx like `/status=declined`,
+    /// one of another status like `400:/message=declined`, or `none`. Commas separate several.
+    /// The order can then be paid again. By default `402`.
     #[arg(long, value_name = "RESPONSES")]
     pub(super) decline: Option<String>,
     /// With `yes`, a 200 with HTML releases the order of a form. You guarantee that it never follows a call

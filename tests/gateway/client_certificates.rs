@@ -54,6 +54,22 @@ async fn a_renewed_certificate_is_the_same_caller_and_another_name_is_another() 
 }
 
 #[tokio::test]
+async fn with_either_a_certificate_replaces_another_credential() {
+    let (clients, upstream) = (Authority::new(), Upstream::start());
+    let own = clients.sign("shop", SHOP);
+    // Each request has `X-Api-Key`, and none has a cookie.
+    for (other, statuses) in [("X-Api-Key", [400, 201]), ("cookie:sessionid", [201, 400])] {
+        let scope = format!("'either:certificate:uri', 'either:{other}'");
+        let (gateway, _home, ca) =
+            start(&upstream, &clients, &scope, "client_certificate: optional").await;
+        let curl = Curl::new(gateway.address).trust(&ca);
+        let with_certificate = curl.clone().identity(&own).pay("a").await;
+        assert_eq!([with_certificate.status, curl.pay("a").await.status], statuses);
+    }
+    assert_eq!(upstream.count(), 2);
+}
+
+#[tokio::test]
 async fn a_caller_without_exactly_one_name_is_refused_with_the_reason() {
     let clients = Authority::new();
     let upstream = Upstream::start();

@@ -1,9 +1,7 @@
 //! With `either:`, a caller sends exactly one of several credentials.
 
-use oncegate::IdempotencyLayer;
 use oncegate_testing::{
-    Config, Gateway, Home, Request, Upstream, ask, json_answer, post, run, run_with,
-    service::Service,
+    Config, Gateway, Home, Request, Upstream, json_answer, post, run, run_with,
 };
 use serde_json::json;
 
@@ -193,18 +191,19 @@ async fn shadow_mode_counts_what_protection_would_refuse() {
 }
 
 #[tokio::test]
-async fn the_layer_takes_a_header_in_place_of_a_claim() {
-    let (home, service) = (Home::new(), Service::default());
-    let builder = IdempotencyLayer::builder("payments")
-        .scope(["either:claim:account", "either:x-api-key"])
-        .file(home.ledger());
-    builder.init().await.unwrap();
-    let layer = builder.build().await.unwrap();
-    let server = service.with_axum(&layer).await;
-    assert!(!ask(server, &by_key("7")).await.is_replay());
-    assert!(ask(server, &by_key("7")).await.is_replay());
-    assert_eq!(ask(server, &by_nobody()).await.code(), "scope-missing");
-    assert_eq!(service.count(), 1);
+async fn without_a_key_only_a_claim_joins_two_tokens() {
+    let (api, issuer) = (Upstream::start(), Issuer::start());
+    let config = with_issuer(&api, &issuer, TOKEN_OR_KEY).rules("keyless: { window: 1m }");
+    let (gateway, _home) = Gateway::start(&config.allow("keyless-scope")).await;
+    for (request, count) in [
+        (by_token(&issuer, "ann", 1), 1),
+        (by_token(&issuer, "ann", 2), 1),
+        (by_key("ann"), 2),
+        (by_key("ann"), 2),
+    ] {
+        assert_eq!(gateway.ask(&request.without("Idempotency-Key")).await.status, 201);
+        assert_eq!(api.count(), count);
+    }
 }
 
 #[tokio::test]
