@@ -246,7 +246,10 @@ async fn it_calls_only_the_verifiers_of_routes_and_names_them() {
     let rehearsal = Rehearsal::start(&home, &test).await;
     assert_protects(&rehearsal, &test).await;
     assert!(auth.count() > 0);
-    let text = rehearsal.stop().await;
-    assert!(text.contains("auth calls 127.0.0.1") && !text.contains("url-secret"), "{text}");
+    let printed = rehearsal.stop().await;
+    assert!(
+        printed.contains("auth calls 127.0.0.1") && !printed.contains("url-secret"),
+        "{printed}"
+    );
     issuer.assert_no_connection();
 }

@@ -26,7 +26,7 @@ async fn a_watched_route_protects_and_each_of_its_requests_has_a_line() {
     assert_eq!((test.count(), production.connections()), (1, 0));
     rehearsal.ask(&get("/v1/charges")).await;
 
-    let text = rehearsal.stop().await;
+    let printed = rehearsal.stop().await;
     for line in [
         "Send a test charge twice",
         "ran         POST charges, key k: 201, stored for retries",
@@ -36,9 +36,9 @@ async fn a_watched_route_protects_and_each_of_its_requests_has_a_line() {
         "Requests: 1 ran, 1 replayed, 2 refused, 0 other.",
         "Keys that reached the API more than once: 0.",
     ] {
-        assert!(text.contains(line), "{line}\n{text}");
+        assert!(printed.contains(line), "{line}\n{printed}");
     }
-    assert!(!text.contains(LOUD) && !text.contains("GET"), "{text}");
+    assert!(!printed.contains(LOUD) && !printed.contains("GET"), "{printed}");
 }
 
 #[tokio::test]
@@ -53,12 +53,12 @@ async fn a_key_that_reaches_the_api_again_is_loud_with_the_status_that_released_
     rehearsal.ask(&post("k")).await;
     assert_eq!(test.executions("k"), 4);
 
-    let text = rehearsal.stop().await;
-    let loud: Vec<_> = text.lines().filter(|line| line.starts_with(LOUD)).collect();
-    let [second, third] = loud[..] else { panic!("{text}") };
+    let printed = rehearsal.stop().await;
+    let loud: Vec<_> = printed.lines().filter(|line| line.starts_with(LOUD)).collect();
+    let [second, third] = loud[..] else { panic!("{printed}") };
     assert!(second.contains("A SECOND TIME: charges, key k. The API's status 429 had released"));
     assert!(third.contains("3 TIMES: charges, key k. The API's status 401 had released"));
-    assert!(text.contains("Keys that reached the API more than once: 1."), "{text}");
+    assert!(printed.contains("Keys that reached the API more than once: 1."), "{printed}");
 }
 
 #[tokio::test]
@@ -111,10 +111,10 @@ async fn a_retry_of_a_request_that_was_never_sent_is_not_loud() {
     let test = down.listen();
     eventually("a retry that runs", async || rehearsal.ask(&post("k")).await.status == 201).await;
     assert_eq!((test.executions("k"), production.connections()), (1, 0));
-    let text = rehearsal.stop().await;
+    let printed = rehearsal.stop().await;
     assert!(
-        text.contains("failed      POST charges, key k: 502") && !text.contains(LOUD),
-        "{text}"
+        printed.contains("failed      POST charges, key k: 502") && !printed.contains(LOUD),
+        "{printed}"
     );
 }
 
@@ -128,9 +128,9 @@ async fn a_route_that_is_switched_off_stays_so_and_its_retries_are_loud() {
         rehearsal.ask(&post("k")).await;
         rehearsal.ask(&post("k")).await;
         assert_eq!(test.executions("k"), 3);
-        let text = rehearsal.stop().await;
-        assert!(text.contains(&format!("`charges` keeps `{mode}`")), "{text}");
-        assert_eq!(text.matches(LOUD).count(), 2, "{text}");
+        let printed = rehearsal.stop().await;
+        assert!(printed.contains(&format!("`charges` keeps `{mode}`")), "{printed}");
+        assert_eq!(printed.matches(LOUD).count(), 2, "{printed}");
     }
 }
 
@@ -145,10 +145,10 @@ async fn a_line_shows_no_credential_and_cannot_control_a_terminal() {
             rehearsal.ask(&request.clone().header("Authorization", "Bearer header-secret")).await;
         }
     }
-    let text = rehearsal.stop().await;
-    assert!(text.contains("A SECOND TIME: charges, key plain."), "{text}");
-    assert!(!text.contains("-secret"), "{text}");
-    assert!(!text.contains(['\u{202e}', '\u{1b}']) && !text.contains("a\nb"), "{text}");
+    let printed = rehearsal.stop().await;
+    assert!(printed.contains("A SECOND TIME: charges, key plain."), "{printed}");
+    assert!(!printed.contains("-secret"), "{printed}");
+    assert!(!printed.contains(['\u{202e}', '\u{1b}']) && !printed.contains("a\nb"), "{printed}");
 }
 
 #[tokio::test]
@@ -158,6 +158,6 @@ async fn a_file_that_hashes_keys_in_its_log_keeps_them_out_of_the_lines() {
     let rehearsal = Rehearsal::start(&home, &test).await;
     rehearsal.ask(&post("order-4711")).await;
     rehearsal.ask(&post("order-4711")).await;
-    let text = rehearsal.stop().await;
-    assert!(text.contains(LOUD) && !text.contains("order-4711"), "{text}");
+    let printed = rehearsal.stop().await;
+    assert!(printed.contains(LOUD) && !printed.contains("order-4711"), "{printed}");
 }

@@ -38,9 +38,9 @@ async fn an_address_of_production_is_refused_in_each_spelling() {
         format!("http://0.0.0.0:{port}"),
         format!("payments=http://127.0.0.1:0{port}"),
     ] {
-        let text = refusal(&home, &["--upstream", &spelling]).await;
-        assert!(text.contains("same server as `upstreams.payments.endpoints`"), "{text}");
-        assert!(text.contains("would charge and break production"), "{text}");
+        let printed = refusal(&home, &["--upstream", &spelling]).await;
+        assert!(printed.contains("same server as `upstreams.payments.endpoints`"), "{printed}");
+        assert!(printed.contains("would charge and break production"), "{printed}");
     }
     home.change(&url(&second), &format!("http://localhost:{port}"));
     assert!(refusal(&home, &["--upstream", &url(&second)]).await.contains("same server"));
@@ -61,8 +61,8 @@ async fn each_upstream_needs_a_url_that_no_upstream_of_the_file_has() {
         (vec![named("payments", &reports), named("reports", &test)], "`upstreams.reports."),
     ];
     for (words, reason) in cases {
-        let text = refusal(&home, &words.iter().map(String::as_str).collect::<Vec<_>>()).await;
-        assert!(text.contains(reason), "{text}");
+        let printed = refusal(&home, &words.iter().map(String::as_str).collect::<Vec<_>>()).await;
+        assert!(printed.contains(reason), "{printed}");
     }
 
     let words = [&*named("payments", &test), &*named("reports", &other)];
@@ -82,8 +82,8 @@ async fn a_bad_url_is_refused_without_its_password() {
         (format!("http://{}/?key=word", test.address), "has a query"),
         (test.address.to_string(), "has no scheme"),
     ] {
-        let text = refusal(&home, &["--upstream", &url]).await;
-        assert!(text.contains(reason) && !text.contains("=word"), "{text}");
+        let printed = refusal(&home, &["--upstream", &url]).await;
+        assert!(printed.contains(reason) && !printed.contains("=word"), "{printed}");
     }
 }
 
@@ -93,8 +93,8 @@ async fn the_real_gateway_is_no_test_system_and_keeps_its_port() {
     let (gateway, home) = Gateway::start(&watching(&production)).await;
     let real = gateway.address.to_string();
     home.change("127.0.0.1:0", &real);
-    let text = refusal(&home, &["--upstream", &format!("http://{real}")]).await;
-    assert!(text.contains("that gateway forwards to production"), "{text}");
+    let printed = refusal(&home, &["--upstream", &format!("http://{real}")]).await;
+    assert!(printed.contains("that gateway forwards to production"), "{printed}");
 
     let words = ["--upstream", &url(&test), "--listen", &real, "--admin", "127.0.0.1:0"];
     let mut rehearsal = Rehearsal::spawn(&home, &words, &[]);
@@ -124,13 +124,13 @@ async fn no_stand_in_replaces_the_address_of_production_or_the_secret_of_a_verif
     let (production, test) = (Upstream::start(), Upstream::start());
     let home = home_with(&watching(&production));
     home.change(&url(&production), "${UNSET_API_URL}");
-    let text = refusal(&home, &["--upstream", &url(&test)]).await;
-    assert!(text.contains("can't tell the test system from production"), "{text}");
+    let printed = refusal(&home, &["--upstream", &url(&test)]).await;
+    assert!(printed.contains("can't tell the test system from production"), "{printed}");
 
     let verifiers = "verifiers: { auth: { forward_auth: { url: '${UNSET_AUTH_URL}' } } }";
     let home = home_with(&watching(&production).rules("verifier: auth").top(verifiers));
-    let text = refusal(&home, &["--upstream", &url(&test)]).await;
-    assert!(text.contains("can't verify callers, because `verifiers.auth."), "{text}");
+    let printed = refusal(&home, &["--upstream", &url(&test)]).await;
+    assert!(printed.contains("can't verify callers, because `verifiers.auth."), "{printed}");
 }
 
 #[tokio::test]
@@ -141,9 +141,9 @@ async fn a_danger_that_would_stop_the_switch_stops_the_rehearsal() {
     let home = home_with(&config);
     let check = run(&["check", "--config", home.file().to_str().unwrap()]).await;
     assert!(check.status.success(), "{check:?}");
-    let text = refusal(&home, &["--upstream", &url(&test)]).await;
+    let printed = refusal(&home, &["--upstream", &url(&test)]).await;
     assert!(
-        text.contains("scope-forgeable") && text.contains("as if each `mode: watch`"),
-        "{text}"
+        printed.contains("scope-forgeable") && printed.contains("as if each `mode: watch`"),
+        "{printed}"
     );
 }
