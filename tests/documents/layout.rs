@@ -11,7 +11,7 @@ use super::{documents, links, read, root};
 const MAX_WORDS: [(&str, usize); 9] = [
     ("docs/README.md", 880),
     ("docs/runbook.md", 8_550),
-    ("docs/guide", 14_500),
+    ("docs/guide", 13_300),
     ("docs/use-cases", 12_100),
     ("docs/lost-responses", 4_900),
     ("docs/stores", 10_050),

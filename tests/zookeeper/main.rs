@@ -47,6 +47,7 @@ mod session;
 mod settle;
 mod sharing;
 mod shutdown;
+mod side_roads;
 mod start;
 mod strays;
 mod switch;

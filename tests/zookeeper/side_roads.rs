@@ -1,22 +1,19 @@
-//! Takes a live API through shadow mode, the rehearsal and the switch, and a new API straight to protection,
-//! with the guide's own commands.
+//! Takes the other ways of the guide: a new API, a capture, a later path, the way back, and Helm.
 //!
 //! The API accepts only HTTPS, as Django can. nginx connects to the gateways from another address.
 
 use std::fs;
 
-use oncegate_testing::{Balancer, Gateway, Home, Request, Upstream, answer, ask, eventually, post};
+use oncegate_testing::{Balancer, Gateway, Home, Request, Upstream, answer, ask, post};
 
 use crate::{
     production::{serve, succeeds},
-    support::{Ensemble, KazooClient},
+    road::page::PAGE,
+    support::Ensemble,
 };
 
-const SET_UP: &str = include_str!("../../docs/guide/set-up-zookeeper.md");
-const CHECKLIST: &str = include_str!("../../docs/guide/production-checklist.md");
 const FIND: &str = include_str!("../../docs/guide/find-a-payment.md");
 const BALANCER: &str = "127.0.0.2";
-const CLIENT: &str = "127.0.0.1";
 const CAPTURE: &str = "/v1/charges/{id}/capture";
 
 /// The references that `init` writes into each route.
@@ -33,9 +30,13 @@ fn block(page: &'static str, words: &str) -> &'static str {
     found.unwrap_or_else(|| panic!("no block has `{words}`")).split_once('\n').unwrap().1
 }
 
-/// The lines of a text, without the padding of `uniq`.
-fn rows(text: &str) -> Vec<String> {
-    text.trim().lines().map(|line| line.trim().to_owned()).collect()
+/// The page's first command, for callers with API keys only. `options` replace `--shadow`.
+fn init(options: &str) -> String {
+    let command = block(PAGE, "oncegate init").replace("--shadow", options);
+    let callers =
+        "either:claim:sub,either:X-Api-Key --issuer https://login.example.com --audience payments";
+    assert!(command.contains(callers), "the guide has other callers");
+    command.replace(callers, "X-Api-Key")
 }
 
 fn capture_option() -> String {
@@ -57,16 +58,11 @@ fn job() -> Request {
     post("none").without("Idempotency-Key")
 }
 
-fn search() -> Request {
-    job().to("/v1/charges/search?customer=7")
-}
-
 // === impl Shop ===
 
 impl Shop {
     async fn open() -> Self {
         let api = Upstream::scripted(|received| match received.header("x-forwarded-proto") {
-            Some("https") if received.header("x-outage").is_some() => answer("502 Down", "", ""),
             Some("https") => answer("201 Created", "", "paid"),
             Some(_) | None => {
                 answer("301 Moved Permanently", "Location: https://api.test/\r\n", "")
@@ -80,11 +76,10 @@ impl Shop {
         let server = self.ensemble.servers()[0].to_string();
         let commands = commands
             .replace("zk1:2181,zk2:2181,zk3:2181", &server)
-            .replace("zk1:2181", &server)
             .replace("api:9000", &self.api.address.to_string())
             .replace("10.0.0.10", BALANCER);
         let script = format!(
-            "PATH=$PATH:/usr/share/zookeeper/bin\noncegate() {{ \"$PROGRAM\" \"$@\"; }}\n\
+            "oncegate() {{ \"$PROGRAM\" \"$@\"; }}\n\
              curl() {{ command curl --interface {BALANCER} \"$@\"; }}\n{commands}"
         );
         succeeds(home, &script).await
@@ -92,51 +87,22 @@ impl Shop {
 
     /// Runs an operator's command at the first gateway. The output ends with the exit code, unless that is 0.
     async fn operate(&self, home: &Home, [first, _]: &[Gateway; 2], command: &str) -> String {
-        let commands = format!(
-            "export ONCEGATE_ADMIN_TOKEN_FILE=private/admin-token\n\
-             oncegate {command} --admin http://{} || echo \"exit $?\"",
-            first.admin
-        );
+        let commands =
+            format!("export ADMIN={}\noncegate {command} || echo \"exit $?\"", first.admin);
         self.run(home, &commands).await
     }
 
-    /// Takes steps 1 to 3, with this text after the servers, and with these options before the guide's.
-    async fn set_up(&self, chroot: &str, options: &str) -> Home {
-        let home = self.write_file(chroot, options).await;
-        self.create_ledger(&home).await;
-        home
-    }
-
-    async fn write_file(&self, chroot: &str, options: &str) -> Home {
+    /// Writes the file, and creates the ledger.
+    async fn set_up(&self, options: &str) -> Home {
         let home = Home::new();
-        let init = block(SET_UP, "oncegate init")
-            .replace("zk3:2181", &format!("zk3:2181{chroot}"))
-            .replace("oncegate init", &format!("oncegate init {options}"));
-        self.run(&home, &init).await;
-        home
-    }
-
-    async fn create_ledger(&self, home: &Home) {
-        for commands in [block(SET_UP, "ledger init"), block(SET_UP, "oncegate doctor\n")] {
-            self.run(home, commands).await;
-        }
-    }
-
-    /// Takes the same steps with the upstreams and the routes of the `real` file, which come last in it.
-    async fn set_up_rehearsal(&self, real: &Home) -> Home {
-        let home = self.write_file("/oncegate-rehearsal", "").await;
-        let [own, real] = [&home, real].map(|home| {
-            let file = fs::read_to_string(home.file()).unwrap();
-            file[file.find("\nupstreams:").unwrap()..].to_owned()
-        });
-        home.change(&own, &real.replace("mode: watch", "mode: protect"));
-        self.create_ledger(&home).await;
+        self.run(&home, &init(options)).await;
+        self.run(&home, block(PAGE, "ledger init")).await;
         home
     }
 
     /// Sends the guide's test charge to both gateways. Returns the numbers of charges and of replays.
     async fn test_charge(&self, home: &Home, [first, second]: &[Gateway; 2]) -> (usize, usize) {
-        let commands = block(SET_UP, "for gateway in")
+        let commands = block(PAGE, "for gateway in")
             .replace("gateway-1:8080", &first.address.to_string())
             .replace("gateway-2:8080", &second.address.to_string());
         let before = self.api.count();
@@ -161,13 +127,13 @@ impl Shop {
             }
         };
 
-        let printed = self.run(home, block(CHECKLIST, "--path /v1/payouts")).await;
+        let printed = self.run(home, block(PAGE, "--path /v1/payouts")).await;
         let route = printed.split("\n\n").find(|part| part.contains("- name: payouts")).unwrap();
         home.change("  # All other requests", &format!("{route}\n  # All other requests"));
         reload_without_a_loss().await;
 
         home.change("namespace: payouts", "required: false\n      namespace: payouts");
-        self.run(home, block(CHECKLIST, "mode: protect/")).await;
+        self.run(home, block(PAGE, "mode: protect/")).await;
         reload_without_a_loss().await;
         assert_eq!(ask(balancer.address, &payout("payout")).await.status, 201);
         assert!(ask(balancer.address, &payout("payout")).await.is_replay());
@@ -199,39 +165,6 @@ fn nginx([first, second]: &[Gateway; 2]) -> Balancer {
     Balancer::nginx(include_str!("../../config/nginx.conf"), "80", &changes)
 }
 
-/// Sends the requests that protection would refuse, and counts their lines with the guide's command.
-async fn find_refusals(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
-    let balancer = nginx(gateways);
-    let count = async || {
-        home.save("gateway.log", gateways.each_ref().map(Gateway::log_text).join("\n"));
-        rows(&shop.run(home, block(CHECKLIST, "would have refused")).await)
-    };
-
-    let before = shop.api.count();
-    for (request, times) in [(job(), 2), (search(), 5)] {
-        for _ in 0..times {
-            assert_eq!(ask(balancer.address, &request).await.status, 201);
-        }
-    }
-    assert_eq!(shop.api.count() - before, 7);
-    let refund = post("outage").to("/v1/refunds").header("X-Outage", "1");
-    for _ in 0..4 {
-        assert_eq!(ask(balancer.address, &refund).await.status, 502);
-    }
-    let shown = block(CHECKLIST, "\"without_key\"]");
-    let shown = rows(&shown.replace("10.0.3.7", CLIENT).replace("10.0.2.4", CLIENT));
-    eventually("the guide's three rows", async || count().await == shown).await;
-
-    // The other two lines of the log have their reason in other fields.
-    for request in [post("reused"), post("reused").body("amount=6"), post("k").to("/v1/Charges")] {
-        assert_eq!(ask(balancer.address, &request).await.status, 201);
-    }
-    for (path, reason) in [("/v1/charges", "body"), ("/v1/Charges", "path")] {
-        let row = format!(r#"1 ["POST","{path}","{CLIENT}","{reason}"]"#);
-        eventually(&row, async || count().await.contains(&row)).await;
-    }
-}
-
 /// Retires the routes, which have stored the key `paid`.
 async fn go_back(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
     let balancer = nginx(gateways);
@@ -249,36 +182,19 @@ async fn go_back(shop: &Shop, home: &Home, gateways: &[Gateway; 2]) {
 }
 
 #[tokio::test]
-async fn each_result_on_the_road_through_shadow_mode_is_what_the_guide_says() {
+async fn an_optional_key_a_later_path_and_the_way_back_work_as_the_guide_says() {
     let shop = Shop::open().await;
-    let real = shop.set_up("", &format!("--shadow {}", capture_option())).await;
-    real.change(ORDER, capture_references());
-    let gateways = two_gateways(&real).await;
+    let home = shop.set_up("--shadow").await;
+    let gateways = two_gateways(&home).await;
     let balancer = nginx(&gateways);
-    assert_eq!(shop.test_charge(&real, &gateways).await, (2, 0));
-    eventually("the duplicate in the report", async || {
-        let report = shop.operate(&real, &gateways, "report").await;
-        report.contains("1 duplicate would have been stopped")
-    })
-    .await;
-    find_refusals(&shop, &real, &gateways).await;
+    assert_eq!(shop.test_charge(&home, &gateways).await, (2, 0));
+    assert_eq!(ask(balancer.address, &job()).await.status, 201);
 
-    let rehearsal = shop.set_up_rehearsal(&real).await;
-    let rehearsing = two_gateways(&rehearsal).await;
-    assert_eq!(shop.test_charge(&rehearsal, &rehearsing).await, (1, 1));
-    rehearsing.into_iter().for_each(Gateway::kill);
-    shop.run(&rehearsal, block(CHECKLIST, "deleteall")).await;
-    assert!(KazooClient::of(&shop.ensemble).get("/oncegate-rehearsal").await.is_err());
-    assert_eq!(serve(&rehearsal).exit_code().await, 1, "a forgotten file starts no gateway");
-
-    let unprotected = block(CHECKLIST, "name: search").replace("\n  ", "\n");
-    real.change("routes:\n", unprotected.trim_start());
-    real.change("namespace: charges", "required: false\n      namespace: charges");
+    home.change("namespace: charges", "required: false\n      namespace: charges");
+    shop.run(&home, block(PAGE, "mode: protect/")).await;
     reload(&gateways).await;
-    shop.run(&real, block(CHECKLIST, "mode: protect/")).await;
-    reload(&gateways).await;
-    assert_eq!(shop.test_charge(&real, &gateways).await, (1, 1), "a watched key runs once more");
-    for (request, runs) in [(post("paid"), 1), (capture("first"), 1), (search(), 2), (job(), 2)] {
+    assert_eq!(shop.test_charge(&home, &gateways).await, (1, 1), "a watched key runs once more");
+    for (request, runs) in [(post("paid"), 1), (job(), 2)] {
         let before = shop.api.count();
         for _ in &gateways {
             assert_eq!(ask(balancer.address, &request).await.status, 201);
@@ -286,17 +202,15 @@ async fn each_result_on_the_road_through_shadow_mode_is_what_the_guide_says() {
         assert_eq!(shop.api.count() - before, runs);
     }
     assert_eq!(ask(balancer.address, &job().to("/v1/refunds")).await.code(), "key-missing");
-    let found = shop.operate(&real, &gateways, "keys find 17").await;
-    assert!(found.contains("Matches: 1.") && found.contains("in shadow mode"), "{found}");
 
-    shop.add_a_path(&real, &gateways).await;
-    go_back(&shop, &real, &gateways).await;
+    shop.add_a_path(&home, &gateways).await;
+    go_back(&shop, &home, &gateways).await;
 }
 
 #[tokio::test]
 async fn without_shadow_the_guides_commands_protect_from_the_first_payment() {
     let shop = Shop::open().await;
-    let home = shop.set_up("", &capture_option()).await;
+    let home = shop.set_up(&capture_option()).await;
     home.change(ORDER, capture_references());
     let gateways = two_gateways(&home).await;
     let balancer = nginx(&gateways);
@@ -308,14 +222,14 @@ async fn without_shadow_the_guides_commands_protect_from_the_first_payment() {
     let absent = shop.operate(&home, &gateways, "keys find 99").await;
     assert!(absent.contains("exit 3"), "a capture leaves the search complete: {absent}");
 
-    shop.run(&home, block(SET_UP, "ledger init")).await;
+    shop.run(&home, block(PAGE, "ledger init")).await;
     assert_eq!(shop.test_charge(&home, &gateways).await, (0, 2), "the ledger keeps its keys");
 }
 
 #[tokio::test]
 async fn a_capture_that_gets_its_route_after_the_switch_does_not_run_again() {
     let shop = Shop::open().await;
-    let home = shop.set_up("", "").await;
+    let home = shop.set_up("").await;
     let gateways = two_gateways(&home).await;
     let balancer = nginx(&gateways);
     assert_eq!(ask(balancer.address, &capture("early")).await.status, 201);
@@ -338,9 +252,10 @@ async fn a_capture_that_gets_its_route_after_the_switch_does_not_run_again() {
 
 #[tokio::test]
 async fn the_guides_command_for_helm_watches_only_with_shadow() {
-    for (options, watched) in [("", 0), (" --shadow", 2)] {
-        let (home, program) = (Home::new(), format!("\"$PROGRAM\" init{options}"));
-        succeeds(&home, &block(SET_UP, "--for helm").replace("oncegate init", &program)).await;
+    for (options, watched) in [("", 0), ("--shadow", 2)] {
+        let command = format!("{} {}", init(options).trim_end(), block(PAGE, "--for helm"));
+        let home = Home::new();
+        succeeds(&home, &command.replace("oncegate init", "\"$PROGRAM\" init")).await;
         let values = fs::read_to_string(home.path().join("values.yaml")).unwrap();
         let modes = values.lines().filter(|line| line.trim_start().starts_with("mode: watch"));
         assert_eq!(modes.count(), watched, "{values}");
