@@ -17,6 +17,9 @@ const SHARDS: usize = 16;
 /// What a table of 16,384 places holds. All tables together take 8.5 MiB.
 const MAX_RUNS: usize = 14_336;
 
+/// The same for 1,024 places, and 544 KiB. Anybody can send requests without a key, so they get tables of their own.
+const MAX_RUNS_WITHOUT_KEY: usize = 896;
+
 pub(super) struct EqualRuns {
     hasher: RandomState,
     started: Instant,
@@ -42,9 +45,16 @@ pub(crate) struct AskedDigest {
     key: u32,
 }
 
-/// When `newer` is full or a minute old, it replaces `older`.
+/// If both have a request, its latest run had no key.
 #[derive(Default)]
 struct Shard {
+    with_key: Runs,
+    without_key: Runs,
+}
+
+/// When `newer` is full or a minute old, it replaces `older`.
+#[derive(Default)]
+struct Runs {
     newer: HashMap<u64, Run>,
     older: HashMap<u64, Run>,
     since: Ticks,
@@ -81,17 +91,48 @@ impl EqualRuns {
     /// Returns whether an equal request ran within the last minute, and not with the same key.
     pub(super) fn add(&self, AskedDigest { request, key }: AskedDigest) -> bool {
         let now = ticks(self.started.elapsed());
-        let is_recent = |at| now.saturating_sub(at) <= ticks(WINDOW);
         let shard = &mut *self.shards[usize::from(request.to_le_bytes()[0]) % SHARDS].lock();
-        if shard.newer.len() >= MAX_RUNS || !is_recent(shard.since) {
-            mem::swap(&mut shard.newer, &mut shard.older);
-            shard.newer.clear();
-            shard.since = now;
-        }
-        let earlier = shard.newer.insert(request, Run { key, at: now });
-        let earlier = earlier.or_else(|| shard.older.get(&request).copied());
-        earlier.is_some_and(|earlier| is_recent(earlier.at) && (key == 0 || key != earlier.key))
+        let run = Run { key, at: now };
+        let earlier = if key == 0 {
+            let without_key = shard.without_key.replace(request, run, MAX_RUNS_WITHOUT_KEY);
+            without_key.or_else(|| shard.with_key.get(request))
+        } else {
+            let with_key = shard.with_key.replace(request, run, MAX_RUNS);
+            shard.without_key.remove(request).or(with_key)
+        };
+        earlier.is_some_and(|earlier| is_recent(earlier.at, now) && (key == 0 || key != earlier.key))
     }
+}
+
+// === impl Runs ===
+
+impl Runs {
+    /// Returns the earlier run.
+    fn replace(&mut self, request: u64, run: Run, max: usize) -> Option<Run> {
+        if self.newer.len() >= max || !is_recent(self.since, run.at) {
+            mem::swap(&mut self.newer, &mut self.older);
+            self.newer.clear();
+            self.since = run.at;
+        }
+        self.newer.insert(request, run).or_else(|| self.older.get(&request).copied())
+    }
+
+    fn get(&self, request: u64) -> Option<Run> {
+        self.newer.get(&request).or_else(|| self.older.get(&request)).copied()
+    }
+
+    fn remove(&mut self, request: u64) -> Option<Run> {
+        // Most gateways never get a request without a key.
+        if self.newer.is_empty() && self.older.is_empty() {
+            return None;
+        }
+        let older = self.older.remove(&request);
+        self.newer.remove(&request).or(older)
+    }
+}
+
+fn is_recent(at: Ticks, now: Ticks) -> bool {
+    now.saturating_sub(at) <= ticks(WINDOW)
 }
 
 fn ticks(time: Duration) -> Ticks {
@@ -112,6 +153,9 @@ mod tests {
             (60, 0, true),
             (1, 0, true),
             (61, 5, false),
+            (1, 0, true),
+            (1, 5, true),
+            (1, 5, false),
         ] {
             tokio::time::advance(Duration::from_secs(seconds)).await;
             assert_eq!(runs.add(AskedDigest { request: 7, key }), counts, "{seconds} {key}");
@@ -121,10 +165,20 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_last_200_000_requests_are_remembered_in_under_9_mib() {
         let runs = EqualRuns::new();
-        let add = |request| runs.add(AskedDigest { request, key: 0 });
-        let memory = allocation_counter::measure(|| assert!(!(0..700_000).any(add)));
+        let add = |request, key| runs.add(AskedDigest { request, key });
+        let memory = allocation_counter::measure(|| assert!(!(0..700_000).any(|it| add(it, 1))));
         println!("{} bytes", memory.bytes_max);
         assert!(memory.bytes_max < 9 << 20);
-        assert!(add(500_000) && !add(0));
+        assert!(add(500_000, 3) && !add(0, 3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_without_keys_takes_little_memory_and_displaces_no_request_with_a_key() {
+        let runs = EqualRuns::new();
+        let add = |request, key| runs.add(AskedDigest { request, key });
+        add(0, 1);
+        let memory = allocation_counter::measure(|| assert!(!(1..500_000).any(|it| add(it, 0))));
+        assert!(memory.bytes_max < 600 << 10, "{} bytes", memory.bytes_max);
+        assert!(add(486_000, 0) && add(0, 3));
     }
 }
