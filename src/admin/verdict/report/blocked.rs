@@ -1,4 +1,4 @@
-//! Tells the requests that keep a buyer from paying from those that stop a second payment.
+//! Says whether a held-back request keeps a buyer from paying, or would have been a second payment.
 
 use oncegate_tower::watch::Row;
 
