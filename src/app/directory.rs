@@ -13,7 +13,7 @@ use oncegate_tower::{
         Mode, Protection,
         identify::{IdRules, KeyKind, without_repeats},
     },
-    watch::Tally,
+    watch::{Observations, Tally},
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -199,6 +199,12 @@ impl admin::Directory for Directory {
 
     fn watched_since(&self, route: &str) -> Option<Timestamp> {
         self.tally.watched_since(route)
+    }
+
+    fn good_requests(&self, route: &str, seen: &Observations) -> u64 {
+        let config = self.config.borrow();
+        let rules = config.routes.iter().find(|known| known.name == route).and_then(rules_of);
+        rules.map_or(0, |rules| obstacles::good_requests(rules, seen))
     }
 
     fn obstacles(&self, recent: &[Counts]) -> ByRoute<Obstacles> {

@@ -3,7 +3,7 @@
 //! A switch can't be undone while the route has keys. So a reload is refused if good requests would then fail. A start
 //! never is, because the refused file stays on disk, and a gateway that can't start blocks all payments.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{KeyRules, Operator};
@@ -18,7 +18,7 @@ use crate::{
         types::{ByRoute, Obstacles},
         verdict::{not_ready, unproven_cure},
     },
-    config::{Config, Setup},
+    config::{Config, Route, Setup},
 };
 
 /// How long each read of the ledger may take. The gateway obeys no signal during a reload.
@@ -30,10 +30,15 @@ const WAY_OUT: &str = "Cure these requests, or switch anyway with `oncegate relo
 const UNREAD: &str =
     "shadow mode was not asked about this switch, because its counts can't be read";
 
+const UNTRIED: &str =
+    "shadow mode has watched other settings, so check now that its clients still succeed";
+
 /// What shadow mode has said about a reload that goes on.
 #[derive(Default)]
 pub(super) struct Switch {
     obstacles: ByRoute<Obstacles>,
+    /// The routes that have stricter or other settings than shadow mode has tried.
+    untried: Vec<String>,
     is_unread: bool,
 }
 
@@ -69,7 +74,7 @@ fn log_rows(route: &str, obstacles: &Obstacles) {
             reason = row.reason,
             count = row.count,
             last_seen_at = row.last_seen_at,
-            "this route now refuses requests that the API accepted in shadow mode"
+            "this route may now refuse requests that the API accepted in shadow mode"
         );
     }
 }
@@ -83,8 +88,11 @@ impl Running {
         new: &Setup,
         unready: Unready,
     ) -> Result<Switch, Vec<String>> {
-        let mut ending = self.ending_shadow_mode(new);
-        if ending.is_empty() {
+        let routes = &self.config.routes;
+        let may_switch = routes.iter().any(|route| route.watched.is_some())
+            && new.routes.iter().any(|route| route.idempotency.is_some())
+            && !self.config.agreement().suffices_for(&new.agreement());
+        if !may_switch {
             return Ok(Switch::default());
         }
         if let Some(tally) = &self.shared.tally {
@@ -94,36 +102,48 @@ impl Running {
             return Ok(Switch { is_unread: true, ..Switch::default() });
         };
         let mut seen = obstacles::seen_in(&recent);
-        seen.retain(|route, _| ending.contains(route.as_str()));
+        obstacles::retain(&mut seen, &self.config, |[watcher, taker]| {
+            let is_protected = taker.is_some_and(|at| routes[at].idempotency.is_some());
+            !is_protected && watcher.into_iter().chain(taker).any(|at| routes[at].watched.is_some())
+        });
+        let untried = self.untried(new, &seen);
         if protected_by(new, &seen).is_empty() {
-            return Ok(Switch::default());
+            return Ok(Switch { untried, ..Switch::default() });
         }
         // Once another gateway has switched, this one refuses the route's payments until it follows.
         let disputes = self.newest_disputes().await;
-        for (at, route) in self.config.routes.iter().enumerate() {
-            if !disputes.of_route(at).is_empty() {
-                ending.remove(route.name.as_str());
-            }
-        }
-        seen.retain(|route, _| ending.contains(route.as_str()));
+        let is_disputed = |at: usize| !disputes.of_route(at).is_empty();
+        obstacles::retain(&mut seen, &self.config, |places| {
+            !places.into_iter().flatten().any(is_disputed)
+        });
         let obstacles = protected_by(new, &seen);
         let unready_routes = obstacles.iter().filter(|(_, it)| !it.fix_first.is_empty());
         let mut reasons: Vec<_> =
             unready_routes.map(|(route, it)| not_ready(route, it).in_full() + "\n").collect();
         if reasons.is_empty() || unready == Unready::Accept {
-            return Ok(Switch { obstacles, is_unread: false });
+            return Ok(Switch { obstacles, untried, is_unread: false });
         }
         reasons.push(WAY_OUT.to_owned());
         Err(reasons)
     }
 
-    /// The watched routes, if `new` has other key rules and protects something.
-    fn ending_shadow_mode(&self, new: &Config) -> HashSet<&str> {
-        let may_switch = new.routes.iter().any(|route| route.idempotency.is_some())
-            && !self.config.agreement().suffices_for(&new.agreement());
-        let watched =
-            self.config.routes.iter().filter(|route| may_switch && route.watched.is_some());
-        watched.map(|route| route.name.as_str()).collect()
+    /// The watched routes that `new` protects with settings that none of their good requests is known to meet.
+    fn untried(&self, new: &Config, seen: &ByRoute<Observations>) -> Vec<String> {
+        let watched: HashMap<_, _> = self
+            .config
+            .routes
+            .iter()
+            .filter_map(|it| Some((&it.name, (it, it.watched.as_ref()?))))
+            .collect();
+        let is_untried = |route: &&Route| {
+            let both = route.idempotency.as_ref().zip(watched.get(&route.name));
+            both.zip(seen.get(&route.name)).is_some_and(|((rules, (old, old_rules)), seen)| {
+                !seen.good.is_empty() && obstacles::good_requests(rules, seen) == 0
+                    || rules.max_request_body < old_rules.max_request_body
+                    || !old.matching.covers(&route.matching)
+            })
+        };
+        new.routes.iter().filter(is_untried).map(|route| route.name.clone()).collect()
     }
 
     /// The requests of the running routes that the ledger's key rules protect. The gateway's own list can be a second
@@ -155,10 +175,14 @@ impl Switch {
             tracing::warn!("{UNREAD}");
             warnings.push(UNREAD.to_owned());
         }
+        for route in &self.untried {
+            tracing::warn!(route, "{UNTRIED}");
+            warnings.push(format!("route `{route}`: {UNTRIED}"));
+        }
         for (route, obstacles) in &self.obstacles {
             log_rows(route, obstacles);
             if !obstacles.fix_first.is_empty() {
-                warnings.push(format!("route `{route}` was not ready, so it now refuses requests that the API would accept"));
+                warnings.push(format!("route `{route}` was not ready, so it may now refuse requests that the API would accept"));
             }
             warnings
                 .extend(unproven_cure(obstacles).map(|text| format!("route `{route}`: {text}")));

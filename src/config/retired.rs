@@ -6,6 +6,7 @@ use oncegate_core::{
     settings::tree::{self, Entry, Kind, Node},
     text,
 };
+use oncegate_tower::routing::pattern::PathPattern;
 use serde_json::Value;
 
 use super::{Config, Route};
@@ -25,9 +26,11 @@ pub(crate) fn with_retired_routes(
     for route in config.routes.iter().filter(is_unprotected) {
         // The ledger returns its conflicts as text.
         let start = format!("route `{}` gets requests of route `", route.name);
-        let named = reasons.iter().find_map(|reason| reason.split_once(&start)?.1.split_once('`'));
-        let protected =
-            named.and_then(|(name, _)| config.routes.iter().position(|it| it.name == name));
+        let named = reasons.iter().flat_map(|reason| reason.split(&start).skip(1));
+        let mut named = named.filter_map(|rest| Some(rest.split_once('`')?.0));
+        // One retired route can't have the keys of two.
+        let only = named.next().filter(|first| named.all(|other| other == *first));
+        let protected = only.and_then(|name| config.routes.iter().position(|it| it.name == name));
         remedies.extend(protected.and_then(|at| remedy(route, config, at, file)));
     }
     reasons.extend(remedies);
@@ -36,13 +39,19 @@ pub(crate) fn with_retired_routes(
 
 /// `at` is the place of the protected route. Its settings are copied as they are written, with their references.
 fn remedy(route: &Route, config: &Config, at: usize, file: &Path) -> Option<String> {
-    let namespace = &config.routes[at].idempotency.as_ref()?.namespace;
+    // A retired webhook still needs signatures.
+    let rules = config.routes[at].idempotency.as_ref().filter(|it| it.webhook().is_none())?;
     let tree = tree::parse(&text::decode(&fs::read(file).ok()?)).ok()?;
     let Kind::Sequence(routes) = &member(&tree, "routes")?.kind else { return None };
     let Kind::Mapping(written) = &member(routes.get(at)?, "idempotency")?.kind else { return None };
     let copied = written.iter().filter(|entry| !LEFT_OUT.contains(&entry.key.as_str()));
-    let mut settings = vec!["mode: retire".to_owned(), format!("namespace: {namespace}")];
+    let mut settings = vec!["mode: retire".to_owned(), format!("namespace: {}", rules.namespace)];
     settings.extend(copied.map(entry_in_one_line));
+    // A source like `path:order` needs its placeholder.
+    let has_placeholders = route.matching.paths.iter().all(PathPattern::has_placeholder);
+    if !has_placeholders && settings.iter().any(|setting| setting.contains("\"path:")) {
+        return None;
+    }
     Some(format!(
         // The line stands alone, because a command appends the error's code to the last one.
         "To let the requests of route `{}` through now, add this line to it, and reload:\n\n    \

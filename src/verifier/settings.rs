@@ -106,6 +106,17 @@ impl Kind {
         }
     }
 
+    pub(crate) fn secrets(&self) -> &[Secret] {
+        match self {
+            Self::Jwt(Jwt { signer: Signer::Secrets(secrets), .. }) => secrets,
+            Self::Introspection(introspection) => {
+                std::slice::from_ref(&introspection.client_secret)
+            }
+            Self::Webhook(webhook) => &webhook.keys,
+            Self::Jwt(_) | Self::ForwardAuth(_) => &[],
+        }
+    }
+
     /// The file with the issuer's keys, if there is one.
     pub(crate) fn file(&self) -> Option<&Path> {
         if let Self::Jwt(Jwt { signer: Signer::Keys(Jwks::File(path)), .. }) = self {

@@ -23,20 +23,11 @@ pub(super) fn add_verdicts(
         let starts = seen.iter().filter_map(|routes| routes.get(route)?.since);
         let since = starts.chain(directory.watched_since(route)).min().unwrap_or(now);
         let obstacles = obstacles.remove(route).unwrap_or_default();
-        let succeeded = succeeded(report, route);
+        let succeeded = seen[0].get(route).map_or(0, |seen| directory.good_requests(route, seen));
         let verdict = shadow_verdict(&obstacles, succeeded);
         let watched_minutes = now.since(since).as_secs() / 60;
         report
             .shadow
             .insert(route.clone(), Shadow { verdict, watched_minutes, succeeded, obstacles });
     }
-}
-
-/// No count has just these requests, so this takes the lower of two. Neither a scanner nor a search without keys
-/// raises both.
-fn succeeded(report: &Report, route: &str) -> u64 {
-    let handled = report.routes.get(route).map_or(0, |counts| {
-        counts.requests.saturating_sub(counts.without_key + counts.without_scope)
-    });
-    handled.min(report.attempts.get(route).map_or(0, |attempts| attempts.succeeded))
 }

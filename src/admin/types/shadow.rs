@@ -9,7 +9,8 @@ pub(crate) struct Shadow {
     pub(crate) verdict: ShadowVerdict,
     /// It can be too low, because only the counts of the report's days are read.
     pub(crate) watched_minutes: u64,
-    /// The requests of the report's days that the API has accepted, and that protection would have handled.
+    /// The requests of the report's days that the API has accepted, and that protection would have handled. Those
+    /// from before a stricter setting don't count.
     pub(crate) succeeded: u64,
     #[serde(flatten)]
     pub(crate) obstacles: Obstacles,

@@ -18,7 +18,7 @@ use self::cure::Cures;
 use super::route_summary::rules_of;
 use crate::{
     admin::types::{ByRoute, FixFirst, Obstacles},
-    config::{Config, Route},
+    config::{Config, Finder, Route},
     gateway::{Demands, example_of},
 };
 
@@ -49,6 +49,38 @@ pub(super) fn seen_in(recent: &[Counts]) -> ByRoute<Observations> {
     Observations::in_counts(recent, Timestamp::from_millis(0).after(now.saturating_sub(WINDOW)))
 }
 
+/// The good requests that have met all demands of these `rules`. Others say nothing about them.
+pub(super) fn good_requests(rules: &Protection, seen: &Observations) -> u64 {
+    let demands = Demands::of_good_request(rules);
+    seen.good.iter().filter(|(met, _)| demands.are_among(met)).map(|(_, count)| count).sum()
+}
+
+/// Keeps only some obstacles. `keep` gets the places in `config` of the route that has watched an obstacle's requests,
+/// and of the one that takes them.
+pub(super) fn retain(
+    seen: &mut ByRoute<Observations>,
+    config: &Config,
+    keep: impl Fn([Option<usize>; 2]) -> bool,
+) {
+    let finder = config.finder_after_switch();
+    for (watcher, observations) in seen {
+        let watcher = config.routes.iter().position(|route| route.name == *watcher);
+        observations
+            .obstacles
+            .retain(|it, _| keep([watcher, routed(&finder, it).map(|(at, _)| at)]));
+    }
+}
+
+/// The place of the route that takes the requests, and their method. `None` if their path is not known, or if the router
+/// refuses it.
+fn routed(finder: &Finder<'_>, obstacle: &Obstacle) -> Option<(usize, Method)> {
+    // The masked path of an ambiguous request doesn't show where it would go.
+    let place = obstacle.place.as_ref().filter(|_| obstacle.objection != Objection::Ambiguous);
+    let Place { method, host, path } = place?;
+    let (method, host) = (method.parse().ok()?, host.as_deref().unwrap_or_default());
+    Some((finder.find(&method, host, &example_of(path)).ok()?, method))
+}
+
 /// The obstacles by the route that takes their requests in `config`, whether that watches or protects.
 pub(super) fn under(config: &Config, seen: &ByRoute<Observations>) -> ByRoute<Obstacles> {
     let finder = config.finder_after_switch();
@@ -57,14 +89,7 @@ pub(super) fn under(config: &Config, seen: &ByRoute<Observations>) -> ByRoute<Ob
     let mut refused: BTreeMap<usize, Refused> = BTreeMap::new();
     for (watcher, observations) in seen {
         for (obstacle, sightings) in &observations.obstacles {
-            // The masked path of an ambiguous request doesn't show where it would go.
-            let place =
-                obstacle.place.as_ref().filter(|_| obstacle.objection != Objection::Ambiguous);
-            let routed = place.and_then(|Place { method, host, path }| {
-                let (method, host) =
-                    (method.parse::<Method>().ok()?, host.as_deref().unwrap_or_default());
-                Some((finder.find(&method, host, &example_of(path)).ok()?, method))
-            });
+            let routed = routed(&finder, obstacle);
             let Some(at) = routed.as_ref().map(|it| it.0).or(by_name.get(watcher).copied()) else {
                 continue;
             };
@@ -103,8 +128,9 @@ fn standing(
     let Some(rules) = rules_of(route).filter(asks) else { return Standing::Cured };
     let is_cured = match obstacle.objection {
         Objection::TooLarge => sightings.bytes <= rules.max_request_body,
-        Objection::Spelling => routed.is_some(),
-        Objection::Ambiguous | Objection::SizeOrPath => false,
+        // Shadow mode has not looked at the keys of these requests.
+        Objection::Spelling if routed.is_some() => return Standing::Changed,
+        Objection::Spelling | Objection::Ambiguous | Objection::SizeOrPath => false,
         Objection::KeyMissing
         | Objection::KeyInvalid
         | Objection::ScopeMissing

@@ -1,10 +1,14 @@
 //! Names the settings that a refused request did not satisfy, so that the report can tell when a file has changed them.
 
+use std::{any::Any, collections::BTreeSet};
+
 use oncegate_core::domain::{KeyFormat, KeySources, Presence};
 use oncegate_ledger::codec::StoredRecipe;
 use oncegate_tower::{idempotency::Protection, watch::Objection};
 use serde_json::json;
 use sha2::{Digest, Sha256};
+
+use crate::{gateway::NamedVerifier, verifier::Settings};
 
 /// What a route asks of a request before it gets past one objection.
 ///
@@ -46,6 +50,23 @@ impl Demands {
         Self(digests.join(SEPARATOR))
     }
 
+    /// All that the key and the caller of a request must satisfy.
+    pub(crate) fn of_good_request(settings: &Protection) -> Self {
+        let objections = [
+            Objection::KeyMissing,
+            Objection::KeyInvalid,
+            Objection::ScopeMissing,
+            Objection::Unverified,
+        ];
+        let all = objections.map(|objection| Self::of(settings, objection));
+        let digests = all.iter().flat_map(Self::each).collect::<BTreeSet<_>>();
+        Self(Vec::from_iter(digests).join(SEPARATOR))
+    }
+
+    fn each(&self) -> impl Iterator<Item = &str> {
+        digests_in(&self.0)
+    }
+
     pub(super) fn text(&self) -> &str {
         &self.0
     }
@@ -57,9 +78,17 @@ impl Demands {
 
     /// Whether each of the `earlier` demands still stands, so that a request that failed those fails these, too.
     pub(crate) fn include(&self, earlier: &str) -> bool {
-        let stands = |demand| self.0.split(SEPARATOR).any(|own| own == demand);
-        earlier.is_empty() || earlier.split(SEPARATOR).all(stands)
+        digests_in(earlier).all(|demand| self.each().any(|own| own == demand))
     }
+
+    /// Whether each of these was among the `earlier` demands, so that a request that met those meets these, too.
+    pub(crate) fn are_among(&self, earlier: &str) -> bool {
+        self.each().all(|own| digests_in(earlier).any(|demand| demand == own))
+    }
+}
+
+fn digests_in(text: &str) -> impl Iterator<Item = &str> {
+    text.split(SEPARATOR).filter(|digest| !digest.is_empty())
 }
 
 /// Each required part is a demand. So is a choice among several parts.
@@ -82,8 +111,16 @@ fn of_scope(settings: &Protection) -> Vec<String> {
 fn of_verifier(settings: &Protection) -> Vec<String> {
     let Some(verifier) = &settings.verifier else { return Vec::new() };
     let mut demands = of_scope(settings);
-    demands.push(json!([verifier.name(), verifier.issuer()]).to_string());
+    let named = (&**verifier as &dyn Any).downcast_ref::<NamedVerifier>();
+    demands.push(named.map_or_default(|named| verifier_text(named.settings())));
     demands
+}
+
+/// Has one byte of the digest of its secrets. That shows nearly each change, and helps nobody to guess a secret.
+fn verifier_text(Settings { kind, require, .. }: &Settings) -> String {
+    let secrets =
+        kind.secrets().iter().fold(Sha256::new(), |all, it| all.chain_update(it.expose()));
+    format!("{kind:?} {require:?} {}", secrets.finalize()[0])
 }
 
 fn digest(demand: &str) -> String {

@@ -28,6 +28,7 @@ pub(super) struct Obstacles {
     route: String,
     matching: Matcher,
     demands: [(Objection, Demands); WITH_DEMANDS.len()],
+    all_demands: Demands,
 }
 
 /// A request that the API has refused fails with or without protection.
@@ -55,7 +56,8 @@ impl Obstacles {
     pub(super) fn new(tally: Tally, settings: &Protection, matching: Matcher) -> Self {
         tally.watch(&settings.route);
         let demands = WITH_DEMANDS.map(|objection| (objection, Demands::of(settings, objection)));
-        Self { tally, route: settings.route.to_string(), matching, demands }
+        let all_demands = Demands::of_good_request(settings);
+        Self { tally, route: settings.route.to_string(), matching, demands, all_demands }
     }
 
     /// `None` if the request counts for all other paths. `path` is as the client sent it.
@@ -76,8 +78,12 @@ impl Obstacles {
         self.tally.count_obstacle(&self.route, Obstacle { objection, demands, place }, bytes);
     }
 
-    /// Notes an accepted request with a key. Its path pays, so the report must not offer to unprotect it. The report
-    /// never offers that for a masked path, or for one that the route names.
+    pub(super) fn count_good(&self) {
+        self.tally.count_good(&self.route, self.all_demands.text());
+    }
+
+    /// Notes a request that may have had a key. Its path may pay, so the report must not offer to unprotect it. The
+    /// report never offers that for a masked path, or for one that the route names.
     pub(super) fn note_key(&self, path: &str) {
         let paths = &self.matching.paths;
         if paths.iter().any(|own| !own.is_prefix() || own.text() == path) {
@@ -85,7 +91,7 @@ impl Obstacles {
         }
         let masked = masked_request_path(&path::decoded(path), paths);
         if let Some(masked) = masked.filter(|masked| !masked.contains(MASK)) {
-            self.tally.note_keyed_path(&self.route, masked);
+            self.tally.note_keyed_path(&self.route, &masked);
         }
     }
 }

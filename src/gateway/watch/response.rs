@@ -155,8 +155,11 @@ impl Lacking {
 
     /// Returns the request with its line for the log, if that must wait for the verifier.
     fn count(self: Box<Self>, is_accepted: bool) -> Option<Box<(Self, Finding<'static>)>> {
+        let obstacles = &self.watched.obstacles;
+        if self.reason != Reason::KeyMissing {
+            obstacles.note_key(self.uri.path());
+        }
         if is_accepted {
-            let obstacles = &self.watched.obstacles;
             let place = obstacles.place(&self.method, self.uri.path());
             obstacles.count(objection(self.reason), place, 0);
         }

@@ -1,12 +1,15 @@
 //! A row ends once the file has its cure, and no cure that the report prints unprotects a payment.
 
-use oncegate_testing::{Gateway, Home, eventually, post};
+use oncegate_testing::{Gateway, Home, Upstream, answer, eventually, post};
 
 use super::{
     api, has_rows, keyless, paste_routes, pay_and_wait, reload, reload_calmly, rows, shadow,
     watching,
 };
-use crate::held_back::printed;
+use crate::{
+    held_back::printed,
+    verified_callers::{accounts, by_account},
+};
 
 #[tokio::test]
 async fn the_printed_routes_free_the_searches_and_nothing_else() {
@@ -40,7 +43,22 @@ async fn no_route_is_printed_for_a_path_that_may_pay_or_that_is_not_plain() {
     let api = api();
     let (gateway, _home) = Gateway::start(&watching(&api)).await;
     pay_and_wait(&gateway, &post("k").to("/v1/charges/capture")).await;
+    let keyed = |path: &str| post("l").to(&format!("/v1/charges/{path}"));
+    for request in [
+        keyed("declined").header("X-Status", "402"),
+        keyed("nobody").without("X-Api-Key"),
+        keyed("large").body([b'x'; 1025]),
+        keyed("void.json").caller("bob"),
+        post("\"").to("/v1/charges/invalid"),
+    ] {
+        gateway.ask(&request).await;
+    }
     let paths = [
+        "/v1/charges/declined",
+        "/v1/charges/nobody",
+        "/v1/charges/large",
+        "/v1/charges/void",
+        "/v1/charges/invalid",
         "/v1/charges",
         "/v1/charges/",
         "/v1/%63harges",
@@ -58,7 +76,12 @@ async fn no_route_is_printed_for_a_path_that_may_pay_or_that_is_not_plain() {
     for path in paths {
         assert_eq!(gateway.ask(&keyless(path)).await.status, 201, "{path}");
     }
-    gateway.ask(&post("l").to("/v1/charges/nobody").without("X-Api-Key")).await;
+    let offers_none = async || {
+        let rows = shadow(&gateway).await["fix_first"].take();
+        rows.as_array().unwrap().iter().all(|row| row["unprotected_route"].is_null())
+    };
+    // Requests with a key are looked at after their response.
+    eventually("no offer", offers_none).await;
 
     let (shadow, text) = (shadow(&gateway).await, printed(&gateway).await);
 
@@ -68,7 +91,6 @@ async fn no_route_is_printed_for_a_path_that_may_pay_or_that_is_not_plain() {
         without_key.map(|row| row["count"].as_u64().unwrap()).sum::<u64>(),
         paths.len() as u64
     );
-    assert!(rows.iter().all(|row| row["unprotected_route"].is_null()), "{shadow}");
     assert!(["name:", "path_prefix", "<b>", "%"].iter().all(|it| !text.contains(it)), "{text}");
 }
 
@@ -156,4 +178,17 @@ async fn a_change_that_has_not_helped_is_named_and_its_row_comes_back() {
     assert!(text.contains("Other settings would have refused 1 request"), "{text}");
     gateway.ask(&keyless("/v1/charges")).await;
     has_rows(&gateway, &["1 POST /v1/charges key-missing"]).await;
+}
+
+#[tokio::test]
+async fn a_corrected_verifier_ends_its_row() {
+    let (api, wrong, right) = (api(), Upstream::always(answer("401 No", "", "")), accounts());
+    let (gateway, home) = Gateway::start(&by_account(&api, &wrong).rules("mode: watch")).await;
+    gateway.ask(&post("k").caller("ann-1")).await;
+    has_rows(&gateway, &["1 POST /v1/charges unverified"]).await;
+
+    home.change(&wrong.address.to_string(), &right.address.to_string());
+
+    assert_eq!(reload(&gateway, &[]).await.0, 0);
+    assert_eq!(rows(&gateway).await, [""; 0]);
 }

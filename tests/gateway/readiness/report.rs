@@ -5,7 +5,7 @@ use std::fmt::Write;
 use oncegate_testing::{Gateway, Home, eventually, get, post};
 use rustix::process::Signal;
 
-use super::{api, has_rows, keyless, pay_and_wait, rows, shadow, watching};
+use super::{api, has_rows, keyless, pay_and_wait, reload, rows, shadow, watching};
 use crate::{held_back::printed, watch::counted};
 
 #[tokio::test]
@@ -59,7 +59,7 @@ async fn each_row_is_a_request_that_protection_refuses_and_the_api_accepts() {
 #[tokio::test]
 async fn a_route_is_ready_after_a_hundred_good_requests_whatever_the_api_has_refused() {
     let api = api();
-    let (gateway, _home) = Gateway::start(&watching(&api)).await;
+    let (gateway, home) = Gateway::start(&watching(&api)).await;
     assert_eq!(shadow(&gateway).await["verdict"], "too-few-requests");
     pay_and_wait(&gateway, &post("first")).await;
     for status in ["400", "403", "404", "500"] {
@@ -85,6 +85,27 @@ async fn a_route_is_ready_after_a_hundred_good_requests_whatever_the_api_has_ref
     eventually("the verdict", async || shadow(&gateway).await["verdict"] == "ready").await;
     let text = printed(&gateway).await;
     assert!(text.starts_with("Route charges is ready for protection."), "{text}");
+
+    // The requests speak for looser settings, but not for others.
+    for (from, to, verdict) in [
+        ("1KiB", "1KiB, required: false", "ready"),
+        ("1KiB", "1KiB, header: X-Key", "too-few-requests"),
+    ] {
+        home.change(from, to);
+        assert_eq!(reload(&gateway, &[]).await.0, 0);
+        assert_eq!(shadow(&gateway).await["verdict"], verdict, "{to}");
+    }
+}
+
+#[tokio::test]
+async fn an_optional_key_in_a_misspelled_header_is_a_row() {
+    let api = api();
+    let (gateway, _home) = Gateway::start(&watching(&api).rules("required: false")).await;
+
+    gateway.ask(&keyless("/v1/charges")).await;
+    gateway.ask(&keyless("/v1/charges").header("Idempotency_Key", "k")).await;
+
+    assert_eq!(rows(&gateway).await, ["1 POST /v1/charges key-invalid"]);
 }
 
 #[tokio::test]

@@ -3,10 +3,10 @@
 use oncegate_testing::{Config, Gateway, Home, post};
 use rustix::process::Signal;
 
-use super::{ROUTE, api, keyless, paste_routes, reload, reload_calmly, watching};
+use super::{ROUTE, api, keyless, paste_routes, pay_and_wait, reload, reload_calmly, watching};
 
 const SEARCH: &str = "/v1/charges/search";
-const REFUSING: &str = "this route now refuses requests that the API accepted in shadow mode";
+const REFUSING: &str = "this route may now refuse requests that the API accepted in shadow mode";
 
 #[tokio::test]
 async fn the_switch_is_refused_until_the_new_file_has_the_cure() {
@@ -54,6 +54,35 @@ async fn another_name_or_a_part_of_the_route_is_asked_about_too() {
 
         assert!(code == 1 && errors.contains("is not ready"), "{errors}");
         assert_eq!(gateway.ask(&keyless(SEARCH)).await.status, 201);
+    }
+}
+
+#[tokio::test]
+async fn a_route_that_was_renamed_while_it_watched_is_still_asked_about() {
+    let api = api();
+    let (gateway, home) = Gateway::start(&watching(&api)).await;
+    gateway.ask(&keyless(SEARCH)).await;
+    home.change(ROUTE, "  - name: renamed\n");
+    reload_calmly(&gateway).await;
+    home.change("mode: watch", "mode: protect");
+
+    let (code, errors) = reload(&gateway, &[]).await;
+
+    assert!(code == 1 && errors.contains("Route renamed is not ready"), "{errors}");
+}
+
+#[tokio::test]
+async fn a_switch_to_stricter_settings_says_that_they_were_not_watched() {
+    for (from, to) in [("1KiB", "1KiB, header: X-Key"), ("1KiB", "10B"), ("/v1/charges", "/v1")] {
+        let api = api();
+        let (gateway, home) = Gateway::start(&watching(&api)).await;
+        pay_and_wait(&gateway, &post("k")).await;
+        home.change(from, to);
+        home.change("mode: watch", "mode: protect");
+
+        let (code, errors) = reload(&gateway, &[]).await;
+
+        assert!(code == 0 && errors.contains("has watched other settings"), "{to}: {errors}");
     }
 }
 

@@ -154,7 +154,7 @@ impl<S> Protect<S> {
     /// it leaves the refusal in the request's extensions.
     pub fn check_spelling<B>(&self, request: &mut Request<B>) -> Result<(), Problem> {
         let settings = &self.route.settings;
-        let problem = misspelled(request.headers(), settings);
+        let problem = misspelled(request.headers(), settings).map(Problem::from);
         match problem.filter(|_| self.is_on() && settings.methods.contains(request.method())) {
             Some(problem) if self.guards(request) => drop(request.extensions_mut().insert(problem)),
             Some(problem) => return Err(problem),

@@ -67,7 +67,7 @@ impl RouteVerifier {
         Self(Arc::new(verifier))
     }
 
-    pub fn issuer(&self) -> Option<&str> {
+    pub(crate) fn issuer(&self) -> Option<&str> {
         if let Proof::Token { issuer, .. } = self.proof() { issuer } else { None }
     }
 

@@ -100,7 +100,8 @@ impl EqualRuns {
             let with_key = shard.with_key.replace(request, run, MAX_RUNS);
             shard.without_key.remove(request).or(with_key)
         };
-        earlier.is_some_and(|earlier| is_recent(earlier.at, now) && (key == 0 || key != earlier.key))
+        earlier
+            .is_some_and(|earlier| is_recent(earlier.at, now) && (key == 0 || key != earlier.key))
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 use http::header;
 use oncegate_core::domain::{KeyId, NotResent, Probed, StoredKey, Timestamp, Unidentified};
 use oncegate_ledger::{BoxFuture, Counts, Entry};
-use oncegate_tower::arbiter::Inquired;
+use oncegate_tower::{arbiter::Inquired, watch::Observations};
 
 use crate::admin::{
     Directory, KeyName, NameError, Reloaded, Unready,
@@ -153,6 +153,10 @@ impl Directory for Numbered {
 
     fn watched_since(&self, _route: &str) -> Option<Timestamp> {
         None
+    }
+
+    fn good_requests(&self, _route: &str, _seen: &Observations) -> u64 {
+        0
     }
 
     fn obstacles(&self, _recent: &[Counts]) -> ByRoute<Obstacles> {

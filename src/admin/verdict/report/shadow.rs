@@ -18,9 +18,10 @@ const ABOUT_RETRIES: &str = "Protection stops such a retry, because its first tr
     error, or 409 until somebody decides. If your API knows that nothing was charged, let it return 503 with \
     `Retry-After`, but never after a timeout.";
 
-const OTHER_CURES: &str = "A row counts for 24 hours after its last request, or until the gateway's file has its cure. \
-    To find a client, search the gateways' logs for `would have refused`. For other cures, see \
-    docs/guide/production-checklist.md#cure-the-requests-that-would-be-refused";
+const OTHER_CURES: &str = "A row counts for 24 hours after its last request, or until the gateway sees its cure in the \
+    file. It can't see a new route for a masked or ambiguous path, or for other paths; then wait, or switch with \
+    `oncegate reload --accept`. To find a client or a whole path, search the gateways' logs for `would have refused`. \
+    For other cures, see docs/guide/production-checklist.md#cure-the-requests-that-would-be-refused";
 
 /// One obstacle is enough, however few requests came.
 pub(crate) fn shadow_verdict(obstacles: &Obstacles, succeeded: u64) -> ShadowVerdict {
@@ -82,8 +83,7 @@ pub(super) fn routes_with(
 fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
     let (name, succeeded) = (printable(route), shadow.succeeded);
     let evidence = format!(
-        "In the last 24 hours, protection would have refused no request that the API accepted. It would have \
-         handled {} in {}",
+        "Its settings would have let {} through in {}, and no request of the last 24 hours stands in the way",
         several(succeeded, "successful request"),
         days(report)
     );
@@ -91,7 +91,7 @@ fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
         ShadowVerdict::NotReady => not_ready(route, &shadow.obstacles),
         ShadowVerdict::TooFewRequests => {
             let title = format!("Route {name} has had too few requests to tell");
-            let text = format!("{evidence}, and a verdict needs {ENOUGH_REQUESTS}.");
+            let text = format!("{evidence}. A verdict needs {ENOUGH_REQUESTS}.");
             Notice::new(Topic::Shadow, Mood::Unseen, title, text).on(route)
         }
         ShadowVerdict::Ready => {

@@ -110,16 +110,13 @@ fn read_header(headers: &HeaderMap, settings: &Protection) -> Result<Option<Idem
 
 /// The refusal of a request whose optional key is in another spelling of its header, like
 /// `Idempotency_Key`. Its client relies on a key that would be ignored.
-pub(in crate::idempotency) fn misspelled(
-    headers: &HeaderMap,
-    settings: &Protection,
-) -> Option<Problem> {
+pub fn misspelled(headers: &HeaderMap, settings: &Protection) -> Option<Lack> {
     let own = &settings.header;
     if settings.needs_key() || settings.ignores_key_header() || headers.contains_key(own) {
         return None;
     }
     let name = headers.keys().find(|name| is_same_variable(name.as_str(), own.as_str()))?;
-    Some(invalid(format!("The header {name} must be spelled {own}.")).into())
+    Some(invalid(format!("The header {name} must be spelled {own}.")))
 }
 
 /// Looks for the key in the path, the query and the body, too. `header_key` is the key in the header.

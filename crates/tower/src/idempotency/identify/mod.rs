@@ -17,14 +17,14 @@ pub use self::{
     caller::{Payer, without_repeats},
     found::{Found, Head},
     ids::{Id, IdRules, Identity, Spelling, subject},
-    key::{Key, Received, in_header},
+    key::{Key, Received, in_header, misspelled},
     kind::KeyKind,
     lack::{Lack, Reason},
 };
 pub(super) use self::{
     found::Named,
     ids::hop_id,
-    key::{KeyHeader, misspelled},
+    key::KeyHeader,
     read::{Content, Identified, ReadAhead, read},
     receive::{out_of_memory, overloaded},
 };

@@ -8,7 +8,8 @@
 //! | `shadow count LABEL` | how many such requests came |
 //! | `shadow last LABEL` | when the last one came |
 //! | `shadow bytes LABEL` | their largest body, if that is the reason |
-//! | `shadow keyed PATH` | 1, because a request with a key has succeeded on this path |
+//! | `shadow keyed PATH` | 1, because a request to this path had a key |
+//! | `shadow good DEMANDS` | how many requests the API has accepted that satisfied these demands |
 //!
 //! A label is the reason and the demands, followed by the method, the host and the path. Times are milliseconds
 //! since 1970.
@@ -28,6 +29,7 @@ const COUNT: &str = "shadow count ";
 const LAST: &str = "shadow last ";
 const BYTES: &str = "shadow bytes ";
 const KEYED: &str = "shadow keyed ";
+const GOOD: &str = "shadow good ";
 
 /// Stands for any host, and for the paths with a key that are beyond the limit.
 const ANY: &str = "*";
@@ -85,7 +87,9 @@ pub struct Observations {
     /// `None` if no gateway has said.
     pub since: Option<Timestamp>,
     pub obstacles: BTreeMap<Obstacle, Sightings>,
-    /// Paths below the route's own, in lower case.
+    /// The requests that the API has accepted and that protection would have handled, by the demands that they met.
+    pub good: BTreeMap<String, u64>,
+    /// The [stems](stem_of) of paths below the route's own.
     keyed_paths: BTreeSet<String>,
 }
 
@@ -185,6 +189,9 @@ impl Observations {
             let sum = sums.entry(route.to_owned()).or_default();
             sum.since = sum.since.into_iter().chain(part.since).min();
             sum.keyed_paths.extend(part.keyed_paths);
+            for (demands, count) in part.good {
+                *sum.good.entry(demands).or_default() += count;
+            }
             for (obstacle, sightings) in part.obstacles {
                 if sightings.last_at.is_none_or(|last| last > oldest) {
                     sum.obstacles.entry(obstacle).or_default().add(sightings);
@@ -194,9 +201,9 @@ impl Observations {
         sums
     }
 
-    /// Whether a request with a key may have succeeded on this path, in any case of its letters.
+    /// Whether a request to this path may have had a key, also in another spelling.
     pub fn may_have_had_key(&self, path: &str) -> bool {
-        self.keyed_paths.contains(ANY) || self.keyed_paths.contains(&path.to_ascii_lowercase())
+        self.keyed_paths.contains(ANY) || self.keyed_paths.contains(&stem_of(path))
     }
 
     /// Reads the counts of one gateway on one day.
@@ -207,6 +214,8 @@ impl Observations {
                 routes.entry(route).or_default().since = Some(Timestamp::from_millis(number));
             } else if let Some(path) = name.strip_prefix(KEYED) {
                 routes.entry(route).or_default().keyed_paths.insert(path.to_owned());
+            } else if let Some(demands) = name.strip_prefix(GOOD) {
+                routes.entry(route).or_default().good.insert(demands.to_owned(), number);
             } else if let Some(label) = name.strip_prefix(COUNT)
                 && let Some(obstacle) = Obstacle::read(label)
             {
@@ -231,6 +240,12 @@ impl Observations {
     }
 }
 
+/// In lower case and without a format like `.json`, because servers can ignore both.
+fn stem_of(path: &str) -> String {
+    let format = path.rsplit('/').next().and_then(|last| last.find('.').map(|at| &last[at..]));
+    path.strip_suffix(format.unwrap_or_default()).unwrap_or(path).to_ascii_lowercase()
+}
+
 /// The refusals that each release counts.
 fn counts_without_paths(counts: &Counts) -> impl Iterator<Item = (&str, Objection, u64)> {
     let of_routes = counts.routes.iter().flat_map(|(route, it)| {
@@ -249,7 +264,7 @@ fn counts_without_paths(counts: &Counts) -> impl Iterator<Item = (&str, Objectio
 impl DayObservations {
     /// Beyond the limits, the request counts for all other paths.
     pub(super) fn add(&mut self, route: &str, mut obstacle: Obstacle, sighting: Sightings) {
-        let own = of_route(&mut self.routes, route);
+        let own = entry(&mut self.routes, route);
         if let Some(known) = own.obstacles.get_mut(&obstacle) {
             return known.add(sighting);
         }
@@ -261,9 +276,13 @@ impl DayObservations {
         own.obstacles.entry(obstacle).or_default().add(sighting);
     }
 
-    pub(super) fn add_keyed(&mut self, route: &str, mut path: String) {
-        let own = &mut of_route(&mut self.routes, route).keyed_paths;
-        path.make_ascii_lowercase();
+    /// Only a reload can bring other demands, so they need no limit.
+    pub(super) fn add_good(&mut self, route: &str, demands: &str) {
+        *entry(&mut entry(&mut self.routes, route).good, demands) += 1;
+    }
+
+    pub(super) fn add_keyed(&mut self, route: &str, path: &str) {
+        let (own, path) = (&mut entry(&mut self.routes, route).keyed_paths, stem_of(path));
         if own.len() < MAX_PATHS && self.keyed_paths < MAX_PATHS_OF_ALL {
             self.keyed_paths += usize::from(own.insert(path));
         } else if !own.contains(&path) {
@@ -285,6 +304,9 @@ impl DayObservations {
             let mut write = |field: &str, label: &str, number| {
                 counts.rows.insert((route.clone(), format!("{field}{label}")), number);
             };
+            for (demands, count) in &own.good {
+                write(GOOD, demands, *count);
+            }
             for path in &own.keyed_paths {
                 write(KEYED, path, 1);
             }
@@ -302,15 +324,12 @@ impl DayObservations {
     }
 }
 
-/// Copies the name only for the route's first request.
-fn of_route<'a>(
-    routes: &'a mut BTreeMap<String, Observations>,
-    route: &str,
-) -> &'a mut Observations {
-    if !routes.contains_key(route) {
-        routes.insert(route.to_owned(), Observations::default());
+/// Copies the name only if it is new.
+fn entry<'a, T: Default>(map: &'a mut BTreeMap<String, T>, name: &str) -> &'a mut T {
+    if !map.contains_key(name) {
+        map.insert(name.to_owned(), T::default());
     }
-    routes.get_mut(route).expect("it is there now")
+    map.get_mut(name).expect("it is there now")
 }
 
 #[cfg(test)]

@@ -34,7 +34,8 @@ fn the_rows_keep_their_stored_form_and_no_other_table_reads_them() {
         Obstacle { objection: Objection::TooLarge, demands: String::new(), place: Some(place) };
     day.add("pay", large, Sightings { bytes: 2000, ..seen(8) });
     day.add("pay", keyless("/a"), seen(9));
-    day.add_keyed("pay", "/a/Pay".into());
+    day.add_keyed("pay", "/a/Pay.json");
+    day.add_good("pay", "d");
 
     let counts = stored(&day);
 
@@ -45,6 +46,7 @@ fn the_rows_keep_their_stored_form_and_no_other_table_reads_them() {
             "shadow bytes too-large  PUT a.test /a/…=2000",
             "shadow count key-missing d POST * /a=1",
             "shadow count too-large  PUT a.test /a/…=1",
+            "shadow good d=1",
             "shadow keyed /a/pay=1",
             "shadow last key-missing d POST * /a=9",
             "shadow last too-large  PUT a.test /a/…=8",
@@ -62,7 +64,7 @@ fn a_flood_of_paths_is_counted_in_one_row() {
     for route in 0..15 {
         for path in 0..1000 {
             day.add(&format!("r{route}"), keyless(&format!("/{path}")), seen(9));
-            day.add_keyed(&format!("r{route}"), format!("/{path}"));
+            day.add_keyed(&format!("r{route}"), &format!("/{path}"));
         }
     }
 
