@@ -127,6 +127,33 @@ async fn users_who_share_an_api_key_do_not_get_each_others_responses() {
 }
 
 #[tokio::test]
+async fn an_alternative_cookie_names_no_user_of_the_api_key() {
+    let api = Upstream::start();
+    let rules = "scope: ['either:cookie:sessionid', 'either:X-Api-Key']".to_owned();
+    let (gateway, _home) = Gateway::start(&Config { rules, ..Config::to(api.address) }).await;
+    let by_user = |token| by_key("shop").header("Authorization", token);
+    assert_eq!(gateway.ask(&by_user("Bearer ann")).await.status, 201);
+
+    assert_eq!((gateway.ask(&by_user("Bearer bob")).await.status, api.count()), (422, 1));
+}
+
+#[tokio::test]
+async fn a_retired_route_does_not_run_a_stored_key_again_for_a_second_credential() {
+    let (api, issuer) = (Upstream::start(), Issuer::start());
+    let config = with_issuer(&api, &issuer, TOKEN_OR_KEY).rules("mode: protect");
+    let (gateway, home) = Gateway::start(&config).await;
+    assert_eq!(gateway.ask(&by_key("ann")).await.status, 201);
+    home.change("mode: protect", "mode: retire");
+    assert_eq!(gateway.reload().await["message"], "configuration reloaded");
+
+    for retry in
+        [by_token(&issuer, "ann", 1).caller("ann"), by_key("ann").header("Authorization", "")]
+    {
+        assert_eq!((gateway.ask(&retry).await.status, api.count()), (400, 1));
+    }
+}
+
+#[tokio::test]
 async fn headers_and_cookies_are_alternatives_beside_other_parts() {
     let api = Upstream::start();
     let scope =

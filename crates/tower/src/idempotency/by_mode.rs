@@ -18,7 +18,7 @@ use oncegate_core::domain::Receipt;
 use super::{
     Mode, Protection,
     admit::{Admitted, Arrival, admit},
-    identify::{Content, Identified, KeyHeader, Named, Reason, overloaded},
+    identify::{Content, Identified, KeyHeader, Lack, Named, Reason, overloaded},
     keyed_route::KeyedRoute,
 };
 use crate::{
@@ -90,7 +90,7 @@ where
         }
         Ok(Some(_)) => {}
         Ok(None) => has_no_key = needs_ids,
-        Err(lack) if !is_waived(lack.reason, &parts.headers, settings) => return Err(lack.into()),
+        Err(lack) if !is_waived(&lack, &parts.headers, settings) => return Err(lack.into()),
         Err(_) => unverified.map_or(Ok(()), Err)?,
     }
     KeyHeader::strip(&mut parts.headers, settings);
@@ -127,12 +127,13 @@ where
 }
 
 /// Whether only protection needs what a request lacks. A retired route needs all that can hide a stored key.
-fn is_waived(reason: Reason, headers: &HeaderMap, settings: &Protection) -> bool {
-    match reason {
+fn is_waived(lack: &Lack, headers: &HeaderMap, settings: &Protection) -> bool {
+    match lack.reason {
         Reason::Unverified => false,
         _ if settings.mode == Mode::Bypass => true,
         Reason::KeyMissing => !headers.contains_key(&settings.header),
         Reason::KeyInvalid => !may_hide_key(headers, settings),
+        Reason::Caller if lack.has_several_callers => false,
         Reason::Caller => {
             let cookies = settings.scope.cookies();
             let mut unread = cookies.filter_map(|cookie| cookie.read(headers).err());

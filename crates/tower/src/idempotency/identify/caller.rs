@@ -188,7 +188,10 @@ fn unidentified(missing: &Unidentified, rule: &CallerRule, settings: &Protection
             format!("This route identifies callers by their claims, and {missing}.")
         }
     };
-    Lack::new(Reason::Caller, Problem::new(Code::ScopeMissing, KnownOutcome::NotSent, detail))
+    let problem = Problem::new(Code::ScopeMissing, KnownOutcome::NotSent, detail);
+    let mut lack = Lack::new(Reason::Caller, problem);
+    lack.has_several_callers = matches!(missing, Unidentified::SeveralAlternatives);
+    lack
 }
 
 /// The parts with `either:`, as a client knows them.

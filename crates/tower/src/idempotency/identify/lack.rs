@@ -6,6 +6,8 @@ use crate::message::problem::Problem;
 #[derive(Clone, Debug)]
 pub struct Lack {
     pub reason: Reason,
+    /// Whether the request names several callers, each of whom can have stored its key.
+    pub(in crate::idempotency) has_several_callers: bool,
     /// Boxed, because few requests lack anything.
     problem: Box<Problem>,
 }
@@ -24,7 +26,7 @@ pub enum Reason {
 
 impl Lack {
     pub(super) fn new(reason: Reason, problem: Problem) -> Self {
-        Self { reason, problem: Box::new(problem) }
+        Self { reason, has_several_callers: false, problem: Box::new(problem) }
     }
 }
 

@@ -103,14 +103,19 @@ pub(super) fn hides_users(
     has_receipts: bool,
 ) -> bool {
     let identities = || scope.parts().iter().map(|part| &part.identity);
-    let names_user = identities().any(|identity| match identity {
+    let is_user = |identity: &Identity| match identity {
         Identity::Header(name) => name == AUTHORIZATION || name == COOKIE,
-        // With `either:`, other requests have no claims.
-        Identity::Claim(_) => {
-            identity.role() == Role::Verified && scope.alternative_claim().is_none()
-        }
+        Identity::Claim(_) => identity.role() == Role::Verified,
         Identity::Certificate(_) | Identity::Cookie(_) => true,
-    });
+    };
+    // A request has only one of the alternatives. Beside a claim with `either:`, it can also lack all other claims.
+    let others =
+        scope.parts().iter().filter(|part| !part.is_alternative()).map(|part| &part.identity);
+    let mut others =
+        others.filter(|it| it.claim().is_none() || scope.alternative_claim().is_none());
+    let mut alternatives = scope.alternatives().peekable();
+    let names_user =
+        others.any(is_user) || alternatives.peek().is_some() && alternatives.all(is_user);
     // A receipt hashes the fingerprint, so these routes can never begin to compare the header.
     let is_fixed = has_receipts && (proof.is_some() || scope.claims().next().is_some());
     let is_webhook = matches!(proof, Some(Proof::Signature(_)));

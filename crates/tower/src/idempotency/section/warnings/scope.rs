@@ -212,7 +212,8 @@ impl RouteWarnings<'_, '_> {
                 &["scope"],
                 "an optional claim still needs a token, so a request without one gets 401; to take a \
                  token or an API key, write `[\"either:claim:sub\", \"either:X-Api-Key\"]`. If the route \
-                 has stored keys, keep the present scope as `previous_scope`",
+                 has stored keys, keep the present scope as `previous_scope`, and first make sure that no \
+                 client sends both",
             );
         }
     }
