@@ -18,6 +18,7 @@ use oncegate_core::{
 };
 use oncegate_tower::idempotency::Mode;
 use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 use tracing_subscriber::fmt::MakeWriter;
 
 use super::history::{Ending, History, MIN_KEYS, Past};
@@ -32,6 +33,8 @@ pub(super) struct Commentary {
     /// The routes with `mode: bypass` or `retire`. Their keys have no events.
     switched_off: HashSet<String>,
     history: Mutex<History>,
+    /// The same keys by their route and their text alone, whoever has sent them.
+    texts: Mutex<History>,
     totals: Mutex<Totals>,
     /// No request waits for the reader of these.
     lines: Writer,
@@ -44,6 +47,7 @@ struct Totals {
     refused: u64,
     others: u64,
     repeated_keys: u64,
+    shared_keys: u64,
 }
 
 /// What a request counts as.
@@ -97,18 +101,23 @@ impl Commentary {
             switched_off: routes.clone().filter(is_off).map(|it| it.name.clone()).collect(),
             keyed_methods: routes.map(|it| (it.name.clone(), it.keyed_methods().into())).collect(),
             history: Mutex::default(),
+            texts: Mutex::default(),
             totals: Mutex::default(),
             lines,
         }
     }
 
     pub(super) fn summary(&self, dropped_lines: u64) -> String {
-        let Totals { ran, replayed, refused, others, repeated_keys } = *self.totals.lock();
+        let Totals { ran, replayed, refused, others, repeated_keys, shared_keys } =
+            *self.totals.lock();
         let mut lines = vec![
             "\nThe rehearsal has ended, and its keys are gone.".to_owned(),
             format!("Requests: {ran} ran, {replayed} replayed, {refused} refused, {others} other."),
             format!("Keys that reached the API more than once: {repeated_keys}."),
         ];
+        if shared_keys > 0 {
+            lines.push(format!("Calls with the key of another caller: {shared_keys}."));
+        }
         if self.history.lock().has_forgotten() {
             lines.push(format!("That can miss a key that came back after {MIN_KEYS} others."));
         }
@@ -129,7 +138,9 @@ impl Commentary {
 
     /// Counts a call of the API, and is loud unless it is the first with its key.
     fn reached_api(&self, key: KeyId, name: impl Display, route: &str, is_resend: bool) {
-        let Some(Past { calls, last }) = self.history.lock().add_call(key) else { return };
+        let Some(Past { calls, last }) = self.history.lock().add_call(key) else {
+            return self.compare_callers(key, name, route);
+        };
         let again = if calls == 1 {
             self.totals.lock().repeated_keys += 1;
             "A SECOND TIME".to_owned()
@@ -146,6 +157,18 @@ impl Commentary {
         self.say(&format!(
             "!!! KEY REACHED THE API {again}: {route}, key {name}. {reason}. Count the API's charges."
         ));
+    }
+
+    /// For the first call with a key. A retry that has changed its credentials has another id, and pays again.
+    fn compare_callers(&self, key: KeyId, name: impl Display, route: &str) {
+        let text = KeyId::from_bytes(Sha256::digest(format!("{route} {name}")).into());
+        if !key.is_keyless() && self.texts.lock().add_call(text).is_some() {
+            self.totals.lock().shared_keys += 1;
+            self.say(&format!(
+                "!!! ANOTHER CALLER RAN THE SAME KEY: {route}, key {name}. If that was a retry with other \
+                 credentials, it has paid again."
+            ));
+        }
     }
 
     /// Clients choose keys, so nothing in the line may control a terminal.

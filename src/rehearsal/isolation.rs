@@ -99,7 +99,7 @@ fn protections(config: &Config) -> impl Iterator<Item = &Protection> {
 }
 
 /// Whether a route has this verifier.
-fn is_used(config: &Config, verifier: &str) -> bool {
+pub(super) fn is_used(config: &Config, verifier: &str) -> bool {
     protections(config).filter_map(|rules| rules.verifier.as_ref()).any(|it| it.name() == verifier)
 }
 

@@ -7,11 +7,14 @@ use std::{
 
 use tokio::time::{Instant, timeout_at};
 
-use super::test_system::TestSystem;
+use super::{isolation, test_system::TestSystem};
 use crate::{
     app::Addresses,
-    config::Config,
-    gateway::proxy::{Endpoint, look_up},
+    config::{Config, parse_endpoint},
+    gateway::{
+        NamedVerifier,
+        proxy::{Endpoint, look_up},
+    },
 };
 
 /// An endpoint with what its name stands for.
@@ -41,9 +44,34 @@ pub(super) async fn refuse(
         }
     }
     let tested: Vec<_> = systems.iter().map(|it| Server::find(&it.endpoint, deadline)).collect();
+    let verifiers = file.verifiers.iter().filter(|it| isolation::is_used(file, it.name()));
+    let verifiers: Vec<_> = verifiers
+        .filter_map(|it| Some((it.name(), Server::find(&receiver_of_credentials(it)?, deadline))))
+        .collect();
     let mut real = Vec::new();
     for (name, lookup) in lookups {
         real.push((name, lookup.await));
+    }
+    for (flag, address) in [("--listen", own.public), ("--admin", own.admin)] {
+        let is_real = real.iter().any(|(_, real)| real.is_at(address))
+            || [file.listen.address, file.admin.address]
+                .iter()
+                .any(|it| is_same_listener(*it, address));
+        if is_real {
+            return Err(format!(
+                "{flag} is an address that the file has, so real requests could reach the test system; name \
+                 another one"
+            ));
+        }
+    }
+    for (name, lookup) in verifiers {
+        let server = lookup.await;
+        if let Some((upstream, _)) = real.iter().find(|(_, real)| server.is_same_as(real)) {
+            return Err(format!(
+                "the verifier `{name}` would send the drills' credentials to the upstream `{upstream}`, which is \
+                 production; write its `url` with a variable, like `${{AUTH_URL:-URL}}`, and set that for the rehearsal"
+            ));
+        }
     }
     for (system, lookup) in systems.iter().zip(tested) {
         let server = lookup.await;
@@ -52,6 +80,11 @@ pub(super) async fn refuse(
                 "{system} leads to the same server as `upstreams.{name}.endpoints` in the file, so \
                  the drills would charge and break production; name a test system with an address \
                  of its own"
+            ));
+        }
+        if server.is_at(file.admin.address) {
+            return Err(format!(
+                "{system} leads to `admin.address` of the file; name the test system"
             ));
         }
         if server.is_at(file.listen.address) {
@@ -76,6 +109,18 @@ pub(super) async fn refuse(
     let mut unresolved: Vec<_> = unresolved.map(|(name, _)| name.to_string()).collect();
     unresolved.dedup();
     Ok(unresolved)
+}
+
+/// `None` for a verifier that only reads public keys, or calls nothing.
+fn receiver_of_credentials(verifier: &NamedVerifier) -> Option<Endpoint> {
+    let url = verifier.settings().kind.url().filter(|_| !verifier.settings().kind.is_jwt())?;
+    let origin = format!("{}://{}", url.scheme_str()?, url.authority()?);
+    parse_endpoint(&origin, "").ok().map(|(_, endpoint, _)| endpoint)
+}
+
+/// Port 0 stands for a free port.
+fn is_same_listener(one: SocketAddr, other: SocketAddr) -> bool {
+    one.port() != 0 && one.port() == other.port() && is_same_machine(one.ip(), other.ip())
 }
 
 /// The usual ports of HTTP and HTTPS count as one, because a host serves the same API on both.
@@ -124,7 +169,6 @@ impl Server {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::parse_endpoint;
 
     fn server(url: &str) -> Server {
         Server { endpoint: parse_endpoint(url, "").unwrap().1, ips: Vec::new() }

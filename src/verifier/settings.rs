@@ -106,6 +106,10 @@ impl Kind {
         }
     }
 
+    pub(crate) const fn is_jwt(&self) -> bool {
+        matches!(self, Self::Jwt(_))
+    }
+
     pub(crate) fn secrets(&self) -> &[Secret] {
         match self {
             Self::Jwt(Jwt { signer: Signer::Secrets(secrets), .. }) => secrets,

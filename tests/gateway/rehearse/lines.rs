@@ -161,3 +161,18 @@ async fn a_file_that_hashes_keys_in_its_log_keeps_them_out_of_the_lines() {
     let printed = rehearsal.stop().await;
     assert!(printed.contains(LOUD) && !printed.contains("order-4711"), "{printed}");
 }
+
+#[tokio::test]
+async fn a_retry_with_other_credentials_is_loud() {
+    let test = Upstream::start();
+    let rehearsal = rehearsal("mode: watch", &test).await;
+    for request in [post("k"), post("l").caller("renewed"), post("k").caller("renewed")] {
+        rehearsal.ask(&request).await;
+    }
+    assert_eq!(test.executions("k"), 2);
+
+    let text = rehearsal.stop().await;
+
+    assert!(text.contains("!!! ANOTHER CALLER RAN THE SAME KEY: charges, key k."), "{text}");
+    assert!(text.contains("Calls with the key of another caller: 1."), "{text}");
+}

@@ -96,10 +96,27 @@ async fn the_real_gateway_is_no_test_system_and_keeps_its_port() {
     let printed = refusal(&home, &["--upstream", &format!("http://{real}")]).await;
     assert!(printed.contains("that gateway forwards to production"), "{printed}");
 
-    let words = ["--upstream", &url(&test), "--listen", &real, "--admin", "127.0.0.1:0"];
-    let mut rehearsal = Rehearsal::spawn(&home, &words, &[]);
-    assert_eq!(rehearsal.start_or_end().await, Some(1));
-    assert!(rehearsal.text().contains("(--listen)"));
+    for taken in [real.clone(), production.address.to_string()] {
+        let words = ["--upstream", &url(&test), "--listen", &taken, "--admin", "127.0.0.1:0"];
+        let mut rehearsal = Rehearsal::spawn(&home, &words, &[]);
+        assert_eq!(rehearsal.start_or_end().await, Some(2));
+        assert!(rehearsal.text().contains("--listen is an address that the file has"));
+    }
+}
+
+#[tokio::test]
+async fn a_verifier_must_not_send_credentials_to_an_upstream_of_production() {
+    let (production, test) = (Upstream::start(), Upstream::start());
+    let verifiers = format!(
+        "verifiers: {{ auth: {{ forward_auth: {{ url: '{}/auth' }} }} }}",
+        url(&production)
+    );
+    let home = home_with(&watching(&production).rules("verifier: auth").top(&verifiers));
+
+    let text = refusal(&home, &["--upstream", &url(&test)]).await;
+
+    assert!(text.contains("the verifier `auth` would send the drills' credentials"), "{text}");
+    assert_eq!(production.connections(), 0);
 }
 
 #[tokio::test]
