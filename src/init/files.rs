@@ -68,7 +68,9 @@ impl<'a> NewFiles<'a> {
 
     /// Uses the secret of this `name` if no other file can need it, and returns whether it does.
     pub(super) fn inherit_secret(&mut self, name: &str) -> bool {
-        let is_kept = !self.has_other_yaml() && self.keep_secret(name);
+        // A link can lead to the secrets of a file in another folder.
+        let is_kept =
+            !self.has_other_yaml() && !self.private().is_symlink() && self.keep_secret(name);
         if is_kept {
             self.inherited = Some(self.private().join(name));
         }

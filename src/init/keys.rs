@@ -280,9 +280,15 @@ pub(super) fn event_id(draft: &mut Draft<'_>) -> Result<(), InitError> {
                     .to_owned(),
             );
         }
+        if parts.iter().any(|it| it.trim_start_matches("optional:").starts_with("query:")) {
+            return Err(
+                "no signature covers the query; name a field of the event, like `/id`".to_owned()
+            );
+        }
         recipe.set_event_key(&parts);
         Ok(())
     })?;
+    draft.note("--key-from must differ for each event; with the id of a payment, its later events would be dropped");
     Ok(())
 }
 

@@ -51,7 +51,7 @@ fn key_from_names_the_id_of_an_event() {
         let text = with("/event/id,optional:/try");
         let keys: Vec<_> = text.lines().filter(|line| line.contains(" key: ")).collect();
         assert_eq!(keys, [r#"      key: { from: [/event/id, "optional:/try"] }"#], "{text}");
-        for wrong in ["id", "header:X-Id", "path:event"] {
+        for wrong in ["id", "header:X-Id", "path:event", "query:id"] {
             assert!(with(wrong).starts_with("--key-from: "), "{}", with(wrong));
         }
     }
