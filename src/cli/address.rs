@@ -14,7 +14,7 @@ use oncegate_core::{
 };
 use rustls::ClientConfig;
 
-use crate::config::{AdminSection, ConfigError, DEFAULT_FILE, on_this_machine};
+use crate::config::{AdminSection, DEFAULT_FILE, on_this_machine};
 
 const USUAL_URL: &str = "http://127.0.0.1:9090";
 
@@ -58,7 +58,7 @@ struct File<'a> {
     path: &'a Path,
     /// Whether `--config` names it. Anybody may have put another file into the current folder.
     is_named: bool,
-    admin: Result<AdminSection, ConfigError>,
+    admin: Result<AdminSection, String>,
 }
 
 // === impl AdminAddress ===
@@ -87,7 +87,7 @@ impl AdminAddress {
             return Ok(None);
         }
         match AdminSection::load(path, &ProcessEnvironment) {
-            Err(error) if is_named => Err(error.to_string()),
+            Err(error) if is_named => Err(error),
             admin => Ok(Some(File { path, is_named, admin })),
         }
     }
@@ -137,7 +137,7 @@ impl File<'_> {
         let path = self.path.display();
         let secret = match &*self.admin()?.tokens {
             [] => return Err(format!("{path} has no token")),
-            [token] => token.clone().map_err(|error| first_line(&error))?,
+            [token] => token.clone()?,
             [_, _, ..] => return Err(format!("{path} has the tokens of several operators")),
         };
         if !self.is_named && !self.own_address()?.1.eq_ignore_ascii_case(url.trim_end_matches('/'))
@@ -152,19 +152,14 @@ impl File<'_> {
     /// Where this machine reaches the file's gateway, also as a URL.
     fn own_address(&self) -> Result<(SocketAddr, String), String> {
         let admin = self.admin()?;
-        let address = on_this_machine(*admin.address.as_ref().map_err(first_line)?);
+        let address = on_this_machine(admin.address.clone()?);
         let scheme = if admin.has_tls { "https" } else { "http" };
         Ok((address, format!("{scheme}://{address}")))
     }
 
     fn admin(&self) -> Result<&AdminSection, String> {
-        self.admin.as_ref().map_err(first_line)
+        self.admin.as_ref().map_err(String::clone)
     }
-}
-
-/// The error without its excerpt of the file.
-fn first_line(error: &ConfigError) -> String {
-    error.to_string().lines().next().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

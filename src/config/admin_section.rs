@@ -16,13 +16,13 @@ use oncegate_core::{
 
 use super::{fields, reader, setup};
 
-/// An error in one field leaves the others usable.
+/// An error in one field leaves the others usable. Each error is one line for the user.
 #[derive(Debug)]
 pub(crate) struct AdminSection {
-    pub(crate) address: Result<SocketAddr, ConfigError>,
+    pub(crate) address: Result<SocketAddr, String>,
     pub(crate) has_tls: bool,
     /// `admin.token` and the tokens of `admin.operators`.
-    pub(crate) tokens: Vec<Result<Secret, ConfigError>>,
+    pub(crate) tokens: Vec<Result<Secret, String>>,
 }
 
 // === impl AdminSection ===
@@ -30,14 +30,13 @@ pub(crate) struct AdminSection {
 impl AdminSection {
     /// Replaces variables and `${file:PATH}` as a gateway does. Fails if the file isn't YAML, or has no
     /// such section.
-    pub(crate) fn load(path: &Path, environment: &dyn Environment) -> Result<Self, ConfigError> {
+    pub(crate) fn load(path: &Path, environment: &dyn Environment) -> Result<Self, String> {
         let file = path.display().to_string();
         let parsed = setup::read_file(path, &file).and_then(|it| setup::parse_yaml(&file, &it));
-        let (source, tree) = parsed.map_err(|mut errors| errors.remove(0))?;
+        let (source, tree) = parsed.map_err(|errors| first_line(&errors[0]))?;
         let references = References::new(environment, setup::folder_of(path));
         Self::read(&file, &source, tree, &references).ok_or_else(|| {
-            let right = "name the gateway's own file with `--config`";
-            ConfigError::of_file(&file, "has no section `admin`", right)
+            format!("{file} has no section `admin`; name the gateway's own file with --config")
         })
     }
 
@@ -65,13 +64,8 @@ impl AdminSection {
         let error_of = |field: &str| {
             let own = errors.iter().find(|error| error.field() == field);
             // A misspelled field is reported under its wrong name.
-            own.cloned().unwrap_or_else(|| {
-                ConfigError::of_file(
-                    file,
-                    &format!("has no valid `{field}`"),
-                    "run `oncegate check`",
-                )
-            })
+            let missing = || format!("{file} has no valid `{field}`; run `oncegate check`");
+            own.map_or_else(missing, first_line)
         };
         let tokens = tokens
             .into_iter()
@@ -82,6 +76,11 @@ impl AdminSection {
             tokens: tokens.collect(),
         })
     }
+}
+
+/// The error without its excerpt of the file.
+fn first_line(error: &ConfigError) -> String {
+    error.to_string().lines().next().unwrap_or_default().to_owned()
 }
 
 /// Where a command reaches a gateway that listens on `address`.
