@@ -41,6 +41,9 @@ pub(super) fn advice(objection: Objection, rules: &Protection, bytes: u64) -> St
              is wrong with a request.",
             rules.key.max_length
         ),
+        Objection::ScopeMissing if rules.scope.alternatives().next().is_some() => format!(
+            "Let the client send exactly one of the parts with `either:`, and each required part (`{scope}`)."
+        ),
         Objection::ScopeMissing => format!(
             "Let the client send what the `scope` names (`{scope}`). If it has another credential, write both with \
              `either:`."

@@ -97,7 +97,7 @@ pub(super) fn under(config: &Config, seen: &ByRoute<Observations>) -> ByRoute<Ob
             match standing(&config.routes[at], method, obstacle, sightings) {
                 Standing::Cured => {}
                 Standing::Changed => {
-                    refused.entry(at).or_default().under_other_settings += sightings.count
+                    refused.entry(at).or_default().under_other_settings += sightings.count;
                 }
                 Standing::Refused => {
                     let row = (obstacle.objection, obstacle.place.clone());

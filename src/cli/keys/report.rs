@@ -142,7 +142,7 @@ fn watched(report: &types::Report) -> String {
         let counts = [it.requests, it.duplicates, it.mismatches, it.without_key, it.without_scope];
         std::iter::once(printable(route)).chain(counts.map(|it| it.to_string())).collect()
     }));
-    format!("\n{}\n", table::aligned(&rows).join("\n"))
+    format!("\nWhat shadow mode has counted:\n\n{}\n", table::aligned(&rows).join("\n"))
 }
 
 fn of_watched(report: &types::Report, number: fn(&WatchedCounts) -> u64) -> ByRoute<u64> {

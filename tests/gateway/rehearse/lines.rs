@@ -171,8 +171,8 @@ async fn a_retry_with_other_credentials_is_loud() {
     }
     assert_eq!(test.executions("k"), 2);
 
-    let text = rehearsal.stop().await;
+    let printed = rehearsal.stop().await;
 
-    assert!(text.contains("!!! ANOTHER CALLER RAN THE SAME KEY: charges, key k."), "{text}");
-    assert!(text.contains("Calls with the key of another caller: 1."), "{text}");
+    assert!(printed.contains("!!! ANOTHER CALLER RAN THE SAME KEY: charges, key k."), "{printed}");
+    assert!(printed.contains("Calls with the key of another caller: 1."), "{printed}");
 }

@@ -113,9 +113,12 @@ async fn a_verifier_must_not_send_credentials_to_an_upstream_of_production() {
     );
     let home = home_with(&watching(&production).rules("verifier: auth").top(&verifiers));
 
-    let text = refusal(&home, &["--upstream", &url(&test)]).await;
+    let printed = refusal(&home, &["--upstream", &url(&test)]).await;
 
-    assert!(text.contains("the verifier `auth` would send the drills' credentials"), "{text}");
+    assert!(
+        printed.contains("the verifier `auth` would send the drills' credentials"),
+        "{printed}"
+    );
     assert_eq!(production.connections(), 0);
 }
 

@@ -85,7 +85,7 @@ fn ran_again(report: &Report) -> [Notice; 3] {
         Count::of(&report.routes, |_, counts| counts.equal_without_key).notice(
             Topic::EqualWithoutKey,
             ["equal request ran without a key", "equal requests ran without a key"],
-            &format!("A retry without a key may have paid twice. {OWN_REQUESTS}"),
+            &format!("A retry without a key may have paid twice, but repeated searches count, too. {OWN_REQUESTS}"),
             Some("Protection needs the order in `key.from`, or `keyless`, to stop it."),
         ),
         Count::of(&report.possible_duplicates, |_, count| *count).notice(

@@ -57,15 +57,9 @@ pub(crate) fn unproven_cure(obstacles: &Obstacles) -> Option<String> {
 
 /// One for each watched route. Those that need work come first.
 pub(super) fn notices(report: &Report) -> Vec<Notice> {
-    let notice = |route: &String| match report.shadow.get(route) {
-        Some(shadow) => about_route(route, shadow, report),
-        None => {
-            let title = format!(
-                "This gateway is too old to tell whether route {} is ready",
-                printable(route)
-            );
-            Notice::new(Topic::Shadow, Mood::Unseen, title, "Ask a newer one.").on(route)
-        }
+    let notice = |route: &String| {
+        let shadow = report.shadow.get(route);
+        shadow.map_or_else(|| without_verdict(route), |shadow| about_route(route, shadow, report))
     };
     let mut notices: Vec<_> = report.watched_routes.iter().map(notice).collect();
     notices.sort_by_key(|notice| notice.mood);
@@ -78,6 +72,12 @@ pub(super) fn routes_with(
     verdict: ShadowVerdict,
 ) -> impl Iterator<Item = &String> {
     report.shadow.iter().filter(move |(_, it)| it.verdict == verdict).map(|(route, _)| route)
+}
+
+fn without_verdict(route: &str) -> Notice {
+    let title =
+        format!("This gateway is too old to tell whether route {} is ready", printable(route));
+    Notice::new(Topic::Shadow, Mood::Unseen, title, "Ask a newer one.").on(route)
 }
 
 fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
@@ -147,7 +147,7 @@ const fn in_words(objection: Objection) -> &'static str {
     match objection {
         Objection::KeyMissing => "had no key",
         Objection::KeyInvalid => "had an invalid key",
-        Objection::ScopeMissing => "named no caller",
+        Objection::ScopeMissing => "did not name one caller",
         Objection::Unverified => "did not pass the verifier",
         Objection::KeyReused => "reused the key of a different request",
         Objection::TooLarge => "had too large a body",
