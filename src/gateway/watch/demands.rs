@@ -1,4 +1,4 @@
-//! Names the settings that a refused request did not satisfy, so that the report can tell when a file has changed them.
+//! Names the settings that a refused request did not satisfy, so that the report notices when they change.
 
 use std::{any::Any, collections::BTreeSet};
 
@@ -76,7 +76,7 @@ impl Demands {
         self.0.is_empty()
     }
 
-    /// Whether each of the `earlier` demands still stands, so that a request that failed those fails these, too.
+    /// Whether these include all `earlier` demands. A request that failed those then still fails.
     pub(crate) fn include(&self, earlier: &str) -> bool {
         digests_in(earlier).all(|demand| self.each().any(|own| own == demand))
     }
@@ -116,7 +116,7 @@ fn of_verifier(settings: &Protection) -> Vec<String> {
     demands
 }
 
-/// Has one byte of the digest of its secrets. That shows nearly each change, and helps nobody to guess a secret.
+/// Includes one byte of a hash of the secrets. That is enough to notice a change, and too little to guess a secret.
 fn verifier_text(Settings { kind, require, .. }: &Settings) -> String {
     let secrets =
         kind.secrets().iter().fold(Sha256::new(), |all, it| all.chain_update(it.expose()));

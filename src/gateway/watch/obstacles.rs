@@ -1,4 +1,4 @@
-//! Tells the tally about the requests that the API has accepted, and that protection would refuse.
+//! Counts the requests that the API has accepted, and that protection would refuse.
 
 use http::{Method, StatusCode};
 use oncegate_tower::{

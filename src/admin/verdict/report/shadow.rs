@@ -1,4 +1,4 @@
-//! Says whether each route in shadow mode is ready for protection, and what stands in the way.
+//! Says whether each route in shadow mode is ready for protection, and what to fix first.
 
 use oncegate_tower::watch::Objection;
 
@@ -83,7 +83,7 @@ fn without_verdict(route: &str) -> Notice {
 fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
     let (name, succeeded) = (printable(route), shadow.succeeded);
     let evidence = format!(
-        "Its settings would have let {} through in {}, and no request of the last 24 hours stands in the way",
+        "Protection would have handled {} in {}, and no request of the last 24 hours needs a fix",
         several(succeeded, "successful request"),
         days(report)
     );
@@ -96,9 +96,8 @@ fn about_route(route: &str, shadow: &Shadow, report: &Report) -> Notice {
         }
         ShadowVerdict::Ready => {
             let title = format!("Route {name} is ready for protection");
-            let text = format!(
-                "{evidence}. That is no promise for a client that has not called in that time."
-            );
+            let text =
+                format!("{evidence}. That is no promise for a client that has not called lately.");
             Notice::new(Topic::Shadow, Mood::Good, title, text).on(route)
         }
     };

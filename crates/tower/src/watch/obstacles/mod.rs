@@ -31,7 +31,7 @@ const BYTES: &str = "shadow bytes ";
 const KEYED: &str = "shadow keyed ";
 const GOOD: &str = "shadow good ";
 
-/// Stands for any host, and for the paths with a key that are beyond the limit.
+/// Matches any host. Among the paths with a key, it means that the limit was reached.
 const ANY: &str = "*";
 
 /// Why protection would refuse a request.
