@@ -136,7 +136,7 @@ test("the advice to protect a route ends when the route is protected", async () 
   await gateway.pay("first", { "X-Order": "17" });
   const page = await open(gateway);
   const card = page.locator("#counts li", { hasText: "1 duplicate would have been stopped" });
-  await card.getByText("write mode: protect for charges").waitFor();
+  await card.getByText("write mode: protect once a route is ready").waitFor();
 
   await gateway.edit("mode: watch", "mode: protect");
   await page.reload();
