@@ -65,7 +65,10 @@ async fn the_rows_of_one_gateway_stop_the_switch_of_another_until_one_has_switch
     one.ready().await;
     two.ready().await;
     assert_eq!(two.ask(&click().to("/v1/charges/search")).await.status, 201);
-    counted(&one, 1, 0).await;
+    // A gateway stores a request's count before its row, which waits for the API's response.
+    let verdict =
+        async || one.ask_api("/api/v1/report").await["shadow"]["charges"]["verdict"].take();
+    eventually("the other gateway's row", async || verdict().await == "not-ready").await;
     for home in &homes {
         home.change("mode: watch", "mode: protect");
     }
