@@ -294,7 +294,9 @@ test("ten thousand unknown keys are a short list", async () => {
   const page = await open(gateway);
   await page.getByRole("heading", { name: "10,000 payments may have run" }).waitFor();
 
+  // The headline is from the report, and the list has its own requests.
   const rows = page.locator("#unknown li");
+  await rows.first().waitFor();
   assert.equal(await rows.count(), 5);
   await page.getByRole("button", { name: "Show more" }).first().click();
   assert.equal(await rows.count(), 20);
