@@ -349,11 +349,13 @@ impl admin::Directory for Directory {
     }
 
     fn routes(&self) -> Vec<types::Route> {
-        self.config.borrow().routes.iter().map(summary).collect()
+        let config = self.config.borrow();
+        config.routes.iter().map(|route| summary(&config, route)).collect()
     }
 
     fn route(&self, name: &str) -> Option<types::Route> {
-        self.config.borrow().routes.iter().find(|route| route.name == name).map(summary)
+        let config = self.config.borrow();
+        config.routes.iter().find(|route| route.name == name).map(|route| summary(&config, route))
     }
 
     fn upstreams(&self) -> Vec<Arc<str>> {

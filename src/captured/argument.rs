@@ -26,13 +26,17 @@ pub(crate) fn file(option: &str, path: &Path) -> Result<Vec<u8>, String> {
 
 /// Reads a whole file. `-` is standard input.
 pub(crate) fn read(file: &Path, max_bytes: u64) -> Result<Vec<u8>, String> {
+    let too_large = || format!("{} is over {max_bytes} bytes", file.display());
+    if file.metadata().is_ok_and(|file| file.len() > max_bytes) {
+        return Err(too_large());
+    }
     let read = if file == Path::new("-") {
         text::read_from(io::stdin(), max_bytes)
     } else {
         text::read(file, max_bytes)
     };
     read.map_err(|error| format!("could not read {}: {error}", file.display()))?
-        .ok_or_else(|| format!("{} is over {max_bytes} bytes", file.display()))
+        .ok_or_else(too_large)
 }
 
 /// Removes what can be a part of a request from an error about the command line.

@@ -8,6 +8,7 @@ pub(crate) mod http_file;
 mod lines;
 mod options;
 mod response;
+pub(crate) mod sheet;
 mod shell;
 mod stray;
 #[cfg(test)]

@@ -14,7 +14,10 @@ use oncegate_core::{
 };
 use rustls::ClientConfig;
 
-use crate::config::{AdminSection, DEFAULT_FILE, on_this_machine};
+use crate::{
+    config::{AdminSection, DEFAULT_FILE, on_this_machine},
+    init::shell_word,
+};
 
 const USUAL_URL: &str = "http://127.0.0.1:9090";
 
@@ -78,6 +81,20 @@ impl AdminAddress {
         };
         let token = file.map(|file| file.token_for(&url));
         Ok(Target { tls: self.tls(&url)?, url, why_usual, token })
+    }
+
+    /// The options as they were given, for another command to paste. Each follows a space.
+    pub(super) fn options(&self) -> String {
+        let all = [
+            (" --admin ", self.admin.as_deref().map(Path::new)),
+            (" --config ", self.config.as_deref()),
+            (" --admin-ca ", self.admin_ca.as_deref()),
+            (" --admin-certificate ", self.admin_certificate.as_deref()),
+            (" --admin-private-key ", self.admin_private_key.as_deref()),
+        ];
+        let given =
+            all.into_iter().filter_map(|(option, value)| Some((option, value?.to_string_lossy())));
+        given.map(|(option, value)| option.to_owned() + &shell_word(&value)).collect()
     }
 
     fn file(&self) -> Result<Option<File<'_>>, String> {

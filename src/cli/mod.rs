@@ -33,7 +33,9 @@ enum Exit {
     Usage,
     /// A search has seen all keys, and none matches.
     NotFound,
-    /// A search has no match, but has not seen all keys.
+    /// A doubt about an export has kept a route from releasing keys.
+    Withheld,
+    /// A search has no match but has not seen all keys, or a list has a gap.
     Incomplete,
 }
 
@@ -41,7 +43,10 @@ enum Exit {
 pub fn main() -> ExitCode {
     let arguments = match Arguments::try_parse().map_err(captured::argument::without_request) {
         Ok(arguments) => arguments,
-        Err(error) if error.use_stderr() => return serving::misused(error).into(),
+        Err(error) if error.use_stderr() => {
+            keys::remove_results_of(std::env::args_os().skip(1));
+            return serving::misused(error).into();
+        }
         Err(help) => help.exit(),
     };
     let exit = match arguments.command {
@@ -88,7 +93,7 @@ impl From<Exit> for ExitCode {
             Exit::Failure => Self::from(1),
             // The same code as clap uses for a wrong command line.
             Exit::Usage => Self::from(2),
-            Exit::NotFound => Self::from(3),
+            Exit::NotFound | Exit::Withheld => Self::from(3),
             Exit::Incomplete => Self::from(4),
         }
     }

@@ -32,7 +32,8 @@ impl AdminSection {
     /// such section.
     pub(crate) fn load(path: &Path, environment: &dyn Environment) -> Result<Self, String> {
         let file = path.display().to_string();
-        let parsed = setup::read_file(path, &file).and_then(|it| setup::parse_yaml(&file, &it));
+        let parsed = setup::read_file(path, &file)
+            .and_then(|it| setup::parse_yaml(&file, &it, fields::FILE));
         let (source, tree) = parsed.map_err(|errors| first_line(&errors[0]))?;
         let references = References::new(environment, setup::folder_of(path));
         Self::read(&file, &source, tree, &references).ok_or_else(|| {

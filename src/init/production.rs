@@ -75,7 +75,7 @@ fn note_order(draft: &mut Draft<'_>, text: &str) {
         |line: &str| line.trim_start().starts_with("references: ") && line.contains(" order: ");
     if !text.lines().any(is_order) && !text.contains(" sender: ") {
         draft.note(
-            "`reconcile.py` needs the order of each payment to settle an outage, and the file names \
+            "`keys reconcile` needs the order of each payment to settle an outage, and the file names \
              none; `--recipe` takes it as `--order /order_id`, or write `references: { order: /order_id, \
              caller: scope }` into each protected route (docs/guide/settle-an-api-outage.md)",
         );

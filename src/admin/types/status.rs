@@ -59,6 +59,9 @@ pub(crate) struct Route {
     /// The headers, claims and names of certificates that identify callers.
     pub(crate) scope: Vec<String>,
     pub(crate) probe: bool,
+    /// That of its API, rounded up. 0.12.0 doesn't send it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) request_timeout_seconds: Option<u64>,
     /// How many attempts an unknown key gets although the API may not recognise them. Usually that is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) blind_attempts: Option<u32>,

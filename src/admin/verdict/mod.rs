@@ -3,12 +3,14 @@
 //! | question | function |
 //! |---|---|
 //! | May this key have paid? | [`paid()`] |
+//! | Which keys of an order may have one caller? | [`by_caller`] |
 //! | What does a retry get, now and after each decision? | [`retry()`] |
 //! | What must the reader of a search, a report or a status know? | [`of_search`], [`of_report`] and [`of_status`] |
 //!
 //! They read only the [types](super::types) of the admin API. So the gateway calls them for the console, and the
 //! commands call them on what a gateway has sent.
 
+mod callers;
 mod paid;
 mod release;
 mod report;
@@ -20,6 +22,7 @@ pub(crate) mod tests;
 pub(crate) mod words;
 
 pub(crate) use self::{
+    callers::{are_different_callers, by_caller},
     paid::{Payments, paid},
     release::{hold, releasable, release, too_early},
     report::{
@@ -27,7 +30,7 @@ pub(crate) use self::{
         shadow_verdict, unproven_cure,
     },
     retry::{Moment, retry, retry_of_undecided},
-    search::{are_different_callers, of_search},
+    search::of_search,
     status::of_status,
 };
 use super::types::{Key, Route, State, Unprotected, Verdict};

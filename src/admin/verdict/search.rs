@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use oncegate_core::domain::{CallerName, looks_random};
+use oncegate_core::domain::looks_random;
 
 use super::{
+    callers::are_different_callers,
     paid::{Payments, paid},
     release::releasable,
     status::was_unprotected,
@@ -63,11 +64,6 @@ pub(crate) fn of_search(text: &str, keys: &[&Key], end: Option<&SearchEnd>) -> S
     add(Topic::Limits, Mood::Note, Some(limits));
     let before_release = end.map_or_default(|end| other_payers(keys, &end.groups));
     SearchSummary { headline: headline(text, keys), notices, before_release }
-}
-
-/// Whether two values of the reference `caller` certainly name different callers.
-pub(crate) fn are_different_callers(one: &str, other: &str) -> bool {
-    CallerName::read(one).differs_from(CallerName::read(other))
 }
 
 fn headline(text: &str, keys: &[&Key]) -> Option<String> {

@@ -52,3 +52,8 @@ pub(crate) fn printable(text: &str) -> String {
     }
     text.replace(is_control, "\u{fffd}")
 }
+
+/// Ignores the white space that orders ignore.
+pub(crate) fn trim(text: &str) -> &str {
+    text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}')
+}

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use http::{HeaderName, HeaderValue};
 use oncegate_core::{domain::KeyId, header_value};
 
-use super::filter::Filter;
+use super::{filter::Filter, paid_twice::PaidTwice, reconcile::Reconcile};
 use crate::{admin::check_id_to_decide, cli::address::AdminAddress};
 
 #[derive(Debug, Subcommand)]
@@ -110,7 +110,7 @@ pub(crate) enum Keys {
         id: Option<String>,
         /// A file with many keys. Each line is `ID TOKEN: STATUS BODY`, where `TOKEN` is the fencing token
         /// of the attempt that you looked at. Or the table of `list --csv`, with `status` and `body` filled
-        /// in. `-` reads standard input.
+        /// in. Its optional column `response_headers` has one header on each line. `-` reads standard input.
         #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "status", "body", "no_body"])]
         answers: Option<PathBuf>,
         #[command(flatten)]
@@ -146,6 +146,16 @@ pub(crate) enum Keys {
         #[command(flatten)]
         decision: Decision,
     },
+    /// Compare unknown keys and stored 5xx with CSV exports of payments. Changes no key.
+    ///
+    /// Writes the files for `resolve` and `release`, and lists the customers who were charged behind an error.
+    /// Without `reconcile.yaml`, it prints a blank one. Exits with 3 if a doubt about an export keeps a route
+    /// from releasing keys, and with 4 if stored 5xx of the window have expired.
+    Reconcile(Reconcile),
+    /// List the orders that one caller may have paid twice on one route. Changes no key.
+    ///
+    /// Reads the whole ledger. Exits with 4 if some keys that may have paid have no order.
+    PaidTwice(PaidTwice),
     /// Remove the stored response of a key. The key stays used, so its retries get 409 and don't run.
     ///
     /// Shows the key and asks first at a terminal. It is safe to run again.
@@ -277,19 +287,6 @@ pub(super) fn header(line: &str) -> Result<(HeaderName, HeaderValue), &'static s
     let value =
         header_value(value).map_err(|_| "the text after the colon is not a header value")?;
     Ok((name, value))
-}
-
-// === impl Answer ===
-
-impl Answer {
-    /// Whether the headers promise a body of uncompressed JSON.
-    pub(super) fn is_json(&self) -> bool {
-        let value = |name: &str| self.headers.iter().find(|(it, _)| it == name).map(|(_, it)| it);
-        let media_type = value("content-type").and_then(|it| it.to_str().ok()?.split(';').next());
-        let suffix = media_type.and_then(|it| it.trim().rsplit(['/', '+']).next());
-        suffix.is_some_and(|it| it.eq_ignore_ascii_case("json"))
-            && value("content-encoding").is_none()
-    }
 }
 
 // === impl State ===

@@ -125,12 +125,13 @@ pub(super) async fn resolve(
     decision: &Decision,
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
-    let headers = headers(answer)?;
+    headers(&answer.headers)?;
     let client = client(api)?;
     let (mut all, mut left_out, mut rows, mut keys) = (vec![], vec![], vec![], vec![]);
     let (written_at, mut answered) = (input::written_at(file), HashSet::new());
-    let listed = file::read(file, if answer.is_json() { Expected::Json } else { Expected::Text })?;
-    for Row { id, token, status, body } in listed.rows {
+    let is_json = file::promise_json(&answer.headers);
+    let listed = file::read(file, if is_json { Expected::Json } else { Expected::Text })?;
+    for Row { id, token, status, body, headers: own } in listed.rows {
         let key =
             match listed_key(&client, (Action::Resolve, false), &id, token, written_at).await? {
                 Ok(key) => key,
@@ -150,7 +151,9 @@ pub(super) async fn resolve(
             let status = status.unwrap_or_default();
             rows.push(format!("{id}  {status}  {}\n", printable(&body)));
         }
-        let wanted = resolve_of(decision, key.fencing_token, status, headers.clone(), body.into());
+        let common = answer.headers.iter().filter(|(name, _)| own.iter().all(|it| it.0 != name));
+        let headers = headers(common.chain(&own))?;
+        let wanted = resolve_of(decision, key.fencing_token, status, headers, body.into());
         all.push(prepared(&key, wanted));
         keys.push(key);
     }

@@ -1,7 +1,7 @@
 //! Resolves one key, and asks before a decision.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use http::StatusCode;
+use http::{HeaderName, HeaderValue, StatusCode};
 use oncegate_ledger::DecideError;
 
 use super::{
@@ -30,7 +30,7 @@ pub(super) async fn resolve(
     if answer.body.is_none() && !answer.no_body {
         note += NO_BODY;
     }
-    let headers = headers(answer)?;
+    let headers = headers(&answer.headers)?;
     let client = client(api)?;
     let key: Key = client.get(&format!("/keys/{id}")).await?.read()?;
     let routes = Routes::read(&client).await?;
@@ -56,7 +56,7 @@ pub(super) async fn resolve(
 /// Reads the body. A stored answer is final, so JSON must be valid.
 fn body(answer: &Answer) -> Result<Vec<u8>, Failed> {
     let Some(path) = &answer.body else { return Ok(Vec::new()) };
-    if !answer.is_json() {
+    if !file::promise_json(&answer.headers) {
         return input::bytes(path);
     }
     let body = input::text(path)?;
@@ -94,8 +94,10 @@ pub(super) fn ask_or_note(
     }
 }
 
-pub(super) fn headers(answer: &Answer) -> Result<Vec<(String, String)>, Failed> {
-    let lines = answer.headers.iter().map(|(name, value)| {
+pub(super) fn headers<'a>(
+    headers: impl IntoIterator<Item = &'a (HeaderName, HeaderValue)>,
+) -> Result<Vec<(String, String)>, Failed> {
+    let lines = headers.into_iter().map(|(name, value)| {
         let value = value.to_str().map_err(|_| usage("a header value is not ASCII"))?;
         Ok((name.to_string(), value.to_owned()))
     });

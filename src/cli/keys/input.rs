@@ -11,7 +11,10 @@ use oncegate_core::{
 use super::{Failed, arguments::header, usage};
 use crate::{
     admin::{KeyName, types::HeaderLines},
-    captured::argument::{MAX_FILE, read},
+    captured::{
+        argument::{MAX_FILE, read},
+        sheet,
+    },
 };
 
 /// Bytes of a file with many keys.
@@ -19,7 +22,7 @@ const MAX_LIST: u64 = 64 << 20;
 
 /// Reads a text file with many keys.
 pub(super) fn list(file: &Path) -> Result<Vec<u8>, Failed> {
-    Ok(text::to_utf8(&read(file, MAX_LIST).map_err(Failed::Usage)?).into_owned())
+    sheet::read(file, MAX_LIST).map_err(Failed::Usage)
 }
 
 /// Reads a text file.

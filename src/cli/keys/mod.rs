@@ -14,10 +14,13 @@ mod held_back;
 mod input;
 mod listing;
 mod pages;
+mod paid_twice;
 mod rebind;
+mod reconcile;
 mod release;
 mod reload;
 mod report;
+mod source;
 mod table;
 mod token;
 
@@ -35,10 +38,14 @@ use self::{
 };
 pub(super) use self::{
     arguments::{Keys, Name},
+    reconcile::remove_results_of,
     reload::{Reload, reload},
     report::{Report, report},
 };
-use super::{Exit, address::Target};
+use super::{
+    Exit,
+    address::{AdminAddress, Target},
+};
 use crate::{
     admin::{
         Advice, ApiClient, ApiError, KeyName, Reply, check_id_to_decide,
@@ -109,6 +116,8 @@ pub(super) async fn run(command: &Keys, confirm: Confirm<'_>) -> Result<Output, 
                 (client(api)?, Lookup { route: name.route, key: name.key, scope });
             Output::key(api, &client, &client.post("/keys/lookup", &wanted).await?).await
         }
+        Keys::Reconcile(arguments) => reconcile::run(arguments).await,
+        Keys::PaidTwice(arguments) => paid_twice::run(arguments).await,
         Keys::Erase(erasure) => erase::erase(erasure, confirm).await,
         Keys::Path { config, name, json } => path(config, name, *json),
         Keys::Rebind { config, yes, force, forget_previous: true } => {
@@ -179,7 +188,11 @@ fn path(file: &Path, name: &Name, as_json: bool) -> Result<Output, Failed> {
 }
 
 fn client(api: &ApiArguments) -> Result<ApiClient, Failed> {
-    let Target { url, tls, why_usual, token } = api.address.find().map_err(Failed::Usage)?;
+    client_at(&api.address)
+}
+
+fn client_at(address: &AdminAddress) -> Result<ApiClient, Failed> {
+    let Target { url, tls, why_usual, token } = address.find().map_err(Failed::Usage)?;
     let token = Token::find(token);
     let advice = Advice {
         if_unreachable: why_usual.map(|reason| format!("\nnote: {reason}")),

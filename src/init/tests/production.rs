@@ -13,7 +13,7 @@ const KEYS: &str = "--recipe keys --path /pay --caller X-Apikey --order /id --am
 const ZOOKEEPER: &str = "--ledger zookeeper --store a:1,b:1,c:1";
 const ETCD: &str = "--ledger etcd --store a:1 --allow ledger-auth";
 const QUESTION: &str = "Is this file for production?";
-const NO_ORDER: &str = "`reconcile.py` needs the order";
+const NO_ORDER: &str = "`keys reconcile` needs the order";
 const ALWAYS: &str = "      store_key: always";
 
 #[test]

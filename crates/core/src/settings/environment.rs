@@ -27,6 +27,7 @@ pub struct References<'a> {
     folder: &'a Path,
     /// Each file is read once, so that all settings get the same value while it is being replaced.
     files: RefCell<BTreeMap<PathBuf, Result<String, FileError>>>,
+    are_replaced: bool,
 }
 
 /// Why a reference could not be replaced. No variant contains the value of a variable or a file.
@@ -86,7 +87,12 @@ impl ReferenceError {
 impl<'a> References<'a> {
     /// Relative paths begin at `folder`.
     pub fn new(environment: &'a dyn Environment, folder: &'a Path) -> Self {
-        Self { environment, folder, files: RefCell::default() }
+        Self { environment, folder, files: RefCell::default(), are_replaced: true }
+    }
+
+    /// For a file in which `${NAME}` has a meaning of its own. Each value stays as it is written.
+    pub fn none() -> Self {
+        Self { are_replaced: false, ..Self::new(&ProcessEnvironment, Path::new("")) }
     }
 
     pub fn variable(&self, name: &str) -> Option<String> {
@@ -96,6 +102,9 @@ impl<'a> References<'a> {
     /// Replaces every reference in `written`. As in a shell, the default also replaces an empty
     /// value. References inside the values are left alone.
     pub fn substitute(&self, written: &str) -> Result<String, ReferenceError> {
+        if !self.are_replaced {
+            return Ok(written.to_owned());
+        }
         replace(written, |reference| match path_in(reference) {
             Some(path) => self.file(path),
             None => variable(reference, self.environment),

@@ -6,10 +6,10 @@ use oncegate_core::domain::{AcceptedKeys, IdempotencyKey, References};
 use oncegate_ledger::Entry;
 
 use super::{
-    matched::{Fit, Matched, Rank, trim},
+    matched::{Fit, Matched, Rank},
     near::Loose,
 };
-use crate::admin::{Directory, is_listed_apart, types::Likeness};
+use crate::admin::{Directory, is_listed_apart, types::Likeness, verdict::words::trim};
 
 pub(super) struct Criteria {
     text: String,

@@ -1,6 +1,8 @@
 //! Says which values of a key equal the text of a search, and how much that means.
 
-use crate::admin::{FORWARDED_KEY, ORDER, is_listed_apart, types::MatchedValues};
+use crate::admin::{
+    FORWARDED_KEY, ORDER, is_listed_apart, types::MatchedValues, verdict::words::trim,
+};
 
 /// The values of one key that equal the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +32,6 @@ pub(super) enum Rank {
     Beside,
     /// It is only an amount or the caller. Such a key is no match.
     Apart,
-}
-
-/// Ignores the white space that orders ignore.
-pub(super) fn trim(text: &str) -> &str {
-    text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}')
 }
 
 // === impl Matched ===

@@ -43,6 +43,7 @@ use super::{
     super::{
         problem::{Code, Problem},
         types::{self, Find, Progress, SearchLine},
+        verdict::words::trim,
     },
     Answered, Api, NO_STORE, body,
 };
@@ -113,7 +114,7 @@ fn parse(body: &Value, api: &Api) -> Result<(Criteria, bool), Problem> {
                 "the body must be an object with the string `text`, and at most the flag `explain`",
             )
         })?;
-    match matched::trim(&text) {
+    match trim(&text) {
         "" => Err(Problem::bad_request("the text is empty; write a key or a reference")),
         text if text.len() > MAX => Err(Problem::bad_request(format_args!(
             "the text is too long; no key or reference has more than {MAX} bytes"

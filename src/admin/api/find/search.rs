@@ -67,7 +67,7 @@ enum Stopped {
     Busy,
     #[error(
         "The search stopped after {MAX_MATCHES} matches, so it can miss a second payment. If many callers \
-         have this order, `paid_twice.py` compares all of them. Otherwise search for a rarer text."
+         have this order, `oncegate keys paid-twice` compares all of them. Otherwise search for a rarer text."
     )]
     TooMany,
     #[error("The search stopped, because the ledger failed ({0}).")]

@@ -2,7 +2,8 @@
 
 use serde::de::IgnoredAny;
 
-use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES};
+use super::row::{self, Expected, Line, Lines, MAX_TITLES};
+use crate::captured::sheet::DELIMITERS;
 
 pub(super) fn read(text: &str, expected: Expected) -> Lines<'_> {
     let lines = (1..).zip(text.lines().map(str::trim));

@@ -9,14 +9,15 @@ pub(super) mod sheet;
 #[cfg(test)]
 mod tests;
 
-use std::{borrow::Cow, path::Path};
+use std::path::Path;
 
 use self::row::Line;
 pub(super) use self::{
-    row::{Expected, Row, check_json},
+    row::{Expected, Row, check_json, promise_json},
     sheet::write_with_results as write_csv_with_results,
 };
 use super::{Failed, input, table::SHOWN, usage};
+use crate::captured;
 
 /// The keys of a file.
 #[derive(Debug)]
@@ -34,7 +35,7 @@ struct Mistakes {
 }
 
 pub(super) fn read(file: &Path, expected: Expected) -> Result<Listed, Failed> {
-    parse(&input::list(file)?, expected).map_err(|mistakes| {
+    parse(input::list(file)?, expected).map_err(|mistakes| {
         let mut lines: Vec<_> = mistakes
             .first
             .iter()
@@ -47,15 +48,12 @@ pub(super) fn read(file: &Path, expected: Expected) -> Result<Listed, Failed> {
     })
 }
 
-fn parse(bytes: &[u8], expected: Expected) -> Result<Listed, Mistakes> {
+fn parse(bytes: Vec<u8>, expected: Expected) -> Result<Listed, Mistakes> {
     const NOT_UTF8: &str = "the text is not UTF-8; save the file as UTF-8 text or as CSV UTF-8";
-    if bytes.iter().take(64).any(|byte| *byte == 0) {
+    let is_lossy = str::from_utf8(&bytes).is_err();
+    let Some(text) = captured::sheet::text(bytes) else {
         return Err(Mistakes { first: vec![(1, NOT_UTF8.to_owned())], more: 0 });
-    }
-    // Another encoding does no harm in titles and notes.
-    let text = String::from_utf8_lossy(bytes);
-    let is_lossy = matches!(text, Cow::Owned(_));
-    let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n");
+    };
     let lines = sheet::read(&text, expected).unwrap_or_else(|| line::read(&text, expected));
 
     let (mut rows, mut mistakes, mut notes) = (Vec::new(), Vec::new(), Vec::new());

@@ -1,12 +1,17 @@
 //! Checks the values that a file gives for one key.
 
-use csv::{Reader, ReaderBuilder, StringRecord, Trim};
+use csv::{Reader, StringRecord, Trim};
+use http::{HeaderName, HeaderValue};
 use oncegate_core::domain::{FencingToken, KeyId};
 use serde::de::IgnoredAny;
 
 use oncegate_tower::message::decided::MAX_ANSWER_BODY;
 
-use crate::{admin::check_id_to_decide, cli::keys::arguments::FIND_THE_ID};
+use crate::{
+    admin::check_id_to_decide,
+    captured::sheet::{self, DELIMITERS},
+    cli::keys::arguments::{FIND_THE_ID, header},
+};
 
 /// What a file must have for each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +32,8 @@ pub(in crate::cli::keys) struct Row {
     /// `None` for [`Expected::Ids`].
     pub(in crate::cli::keys) status: Option<u16>,
     pub(in crate::cli::keys) body: String,
+    /// They replace the headers of the same names in `--header`.
+    pub(in crate::cli::keys) headers: Vec<(HeaderName, HeaderValue)>,
 }
 
 /// A line that is neither empty nor a comment.
@@ -42,8 +49,6 @@ pub(super) type Lines<'a> = Box<dyn Iterator<Item = (u64, Result<Line, String>)>
 
 /// Makes a token text. Spreadsheets round numbers to 15 digits.
 pub(super) const TOKEN_PREFIX: char = 't';
-
-pub(super) const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 
 /// Lines above the header or the first key.
 pub(super) const MAX_TITLES: usize = 20;
@@ -88,8 +93,30 @@ impl Expected {
             (Self::Json, _) => check_json(body.as_bytes())?,
             (Self::Text, _) => {}
         }
-        Ok(Line::Key(Row { id, token, status: code, body: body.to_owned() }))
+        Ok(Line::Key(Row { id, token, status: code, body: body.to_owned(), headers: Vec::new() }))
     }
+}
+
+// === impl Row ===
+
+impl Row {
+    /// Reads a cell with one header on each line.
+    pub(super) fn with_headers(self, cell: &str) -> Result<Self, String> {
+        let lines = cell.lines().filter(|line| !line.trim().is_empty());
+        let headers = lines.map(header).collect::<Result<Vec<_>, _>>()?;
+        if promise_json(&headers) {
+            check_json(self.body.as_bytes())?;
+        }
+        Ok(Self { headers, ..self })
+    }
+}
+
+/// Whether the headers promise a body of uncompressed JSON.
+pub(in crate::cli::keys) fn promise_json(headers: &[(HeaderName, HeaderValue)]) -> bool {
+    let value = |name: &str| headers.iter().find(|(it, _)| it == name).map(|(_, it)| it);
+    let media_type = value("content-type").and_then(|it| it.to_str().ok()?.split(';').next());
+    let suffix = media_type.and_then(|it| it.trim().rsplit(['/', '+']).next());
+    suffix.is_some_and(|it| it.eq_ignore_ascii_case("json")) && value("content-encoding").is_none()
 }
 
 /// Accepts JSON, or no body.
@@ -141,12 +168,7 @@ pub(super) fn mentions_key(line: &str) -> bool {
 }
 
 pub(super) fn reader(text: &str, delimiter: char) -> Reader<&[u8]> {
-    ReaderBuilder::new()
-        .delimiter(u8::try_from(delimiter).expect("all delimiters are ASCII"))
-        .has_headers(false)
-        .flexible(true)
-        .trim(Trim::All)
-        .from_reader(text.as_bytes())
+    sheet::reader(delimiter).trim(Trim::All).from_reader(text.as_bytes())
 }
 
 /// The cells of one line, without the empty ones at its end.

@@ -4,9 +4,10 @@ use std::{collections::BTreeSet, iter};
 
 use csv::{Position, StringRecord, Writer};
 
-use super::row::{self, DELIMITERS, Expected, Line, Lines, MAX_TITLES, TOKEN_PREFIX};
+use super::row::{self, Expected, Line, Lines, MAX_TITLES, TOKEN_PREFIX};
 use crate::{
     admin::{types::Key, verdict::words::printable},
+    captured::sheet::DELIMITERS,
     cli::keys::table::matched,
 };
 
@@ -35,6 +36,7 @@ enum Column {
     Token,
     Status,
     Body,
+    Headers,
     Other,
 }
 
@@ -152,11 +154,18 @@ impl Header {
     fn check(&self, expected: Expected) -> Result<(), String> {
         let (has_others, answers) =
             (self.columns.contains(&Column::Other), expected != Expected::Ids);
+        // `keys reconcile` writes that column only for keys that have paid, also if their status is empty.
+        if !answers && self.columns.contains(&Column::Headers) {
+            return Err(
+                "this file has the column `response_headers`, so its payments have run".to_owned()
+            );
+        }
         for (column, name, is_required) in [
             (Column::Id, "id", true),
             (Column::Token, "fencing_token", has_others),
             (Column::Status, "status", answers),
             (Column::Body, "body", answers && has_others),
+            (Column::Headers, "response_headers", false),
         ] {
             match self.columns.iter().filter(|it| **it == column).count() {
                 0 if is_required => return Err(format!("the header has no column `{name}`")),
@@ -210,7 +219,11 @@ impl Header {
         if expected != Expected::Ids && row::is_id(id) && status.is_empty() && body.is_empty() {
             return Ok(Line::Unanswered);
         }
-        expected.key(id, self.cell(cells, Column::Token), status, body)
+        let line = expected.key(id, self.cell(cells, Column::Token), status, body)?;
+        match (line, self.cell(cells, Column::Headers)) {
+            (Line::Key(row), Some(headers)) => row.with_headers(headers).map(Line::Key),
+            (line, _) => Ok(line),
+        }
     }
 
     /// `None` if the header has no such column.
@@ -229,6 +242,7 @@ impl Column {
             "fencingtoken" | "token" => Self::Token,
             "status" => Self::Status,
             "body" => Self::Body,
+            "responseheaders" => Self::Headers,
             _ => Self::Other,
         }
     }

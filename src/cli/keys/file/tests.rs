@@ -6,11 +6,19 @@ use super::{Expected, Row, parse, write_csv_with_results};
 use crate::admin::{types::MatchedValues, verdict::tests::unknown};
 
 fn row(status: Option<u16>, body: &str) -> Row {
-    Row { id: "abcd".into(), token: Some(FencingToken::new(7)), status, body: body.into() }
+    Row {
+        id: "abcd".into(),
+        token: Some(FencingToken::new(7)),
+        status,
+        body: body.into(),
+        headers: Vec::new(),
+    }
 }
 
 fn rows(text: &str, expected: Expected) -> Vec<Row> {
-    parse(text.as_bytes(), expected).unwrap_or_else(|wrong| panic!("{text}: {wrong:?}")).rows
+    parse(text.as_bytes().to_vec(), expected)
+        .unwrap_or_else(|wrong| panic!("{text}: {wrong:?}"))
+        .rows
 }
 
 #[test]
@@ -49,7 +57,7 @@ fn an_id_keeps_its_token_however_it_was_saved() {
     {
         assert_eq!(rows(text, Expected::Ids), [row(None, "")], "{text}");
     }
-    let latin = parse(b"abcd 7 # gepr\xfcft", Expected::Ids);
+    let latin = parse(b"abcd 7 # gepr\xfcft".to_vec(), Expected::Ids);
     assert_eq!(latin.unwrap().rows, [row(None, "")]);
 }
 
@@ -73,7 +81,7 @@ fn a_mistake_names_its_line() {
         (b"hello", Expected::Ids, 1, "no key id"),
         (b"order-1", Expected::Ids, 1, "`oncegate keys find`"),
     ] {
-        let mistakes = parse(text, expected).unwrap_err().first;
+        let mistakes = parse(text.to_vec(), expected).unwrap_err().first;
         let is_named = mistakes[0].0 == line && mistakes[0].1.contains(reason);
         assert!(is_named, "{}: {mistakes:?}", text.escape_ascii());
     }

@@ -162,6 +162,11 @@ impl<'a> CallerName<'a> {
         has_texts && self.text != other.text
             || digests.is_some_and(|(own, other)| own.0 == other.0 && own.1 != other.1)
     }
+
+    /// Whether it has a text, and the maker of its digest. Unequal names of one form always differ.
+    pub fn form(self) -> (bool, Option<&'a str>) {
+        (!self.text.is_empty(), self.digest.map(|(maker, _)| maker))
+    }
 }
 
 #[cfg(test)]
