@@ -107,7 +107,8 @@ impl<'a> Table<'a> {
                 ));
             }
         }
-        Ok(Self { file, header: Rc::new(header), body })
+        // The reader would skip the byte order mark of a joined file here, but count its bytes.
+        Ok(Self { file, header: Rc::new(header), body: body.trim_start_matches('\u{feff}') })
     }
 
     /// Leaves out empty rows, and the headers that joined files repeat.
@@ -178,7 +179,7 @@ impl Header {
 
 /// Whether each cell that begins with a quote ends with one. The reader also accepts broken quotes.
 fn has_whole_quotes(written: &str, cells: &StringRecord) -> bool {
-    let mut rest = written.trim_prefix('\u{feff}').as_bytes();
+    let mut rest = written.as_bytes();
     cells.iter().all(|cell| {
         let is_quoted = rest.starts_with(b"\"");
         let length = cell.len() + if is_quoted { cell.matches('"').count() + 2 } else { 0 };

@@ -14,6 +14,11 @@ impl Dice {
         Self(seed | 1)
     }
 
+    /// For a test that always tries the same cases. Neighbouring seeds give unrelated numbers.
+    pub fn with_seed(seed: u64) -> Self {
+        Self((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
+    }
+
     /// Dice for a task of its own.
     pub fn split(&mut self) -> Self {
         self.roll(2);

@@ -1,7 +1,8 @@
 //! Wrong wall clocks, with libfaketime.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use oncegate_testing::faketime_library;
 use tempfile::{NamedTempFile, TempDir};
 
 use super::Which;
@@ -19,18 +20,10 @@ pub(crate) struct ServerClocks {
     offsets: TempDir,
 }
 
-/// From Debian's package `faketime`, which `tests/run.sh` installs.
-fn library() -> PathBuf {
-    let folders = std::fs::read_dir("/usr/lib").unwrap();
-    let library = |folder: PathBuf| folder.join("faketime/libfaketimeMT.so.1");
-    let mut libraries = folders.map(|folder| library(folder.unwrap().path()));
-    libraries.find(|library| library.exists()).expect("Debian's package faketime is installed")
-}
-
 fn environment(offset: &Path) -> Vec<(&'static str, String)> {
     let path = |path: &Path| path.to_str().unwrap().to_owned();
     vec![
-        ("LD_PRELOAD", path(&library())),
+        ("LD_PRELOAD", path(&faketime_library())),
         ("FAKETIME_TIMESTAMP_FILE", path(offset)),
         ("FAKETIME_CACHE_DURATION", "1".into()),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),

@@ -1,0 +1,252 @@
+//! Several exports of one route, and several routes in one run.
+
+use serde_json::json;
+
+use crate::{
+    day::{DAY, Day, Payment, layout, route},
+    printed::Printed,
+};
+
+/// The provider has all rows that the shop has so far.
+fn with_provider() -> (Day, Vec<Payment>) {
+    let mut day = Day::new();
+    day.set(json!({ "exports": { "provider": layout() } }));
+    let provider = day.rows.clone();
+    (day, provider)
+}
+
+fn run(day: &Day, others: &[(&str, &[Payment])]) -> Printed {
+    let options: Vec<_> =
+        others.iter().flat_map(|(name, rows)| day.options_of(name, rows)).collect();
+    day.run_with(&options.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Adds a route whose keys follow those of `charges`. Its only export has its name. Returns the rows of its controls.
+fn add_later_route(day: &mut Day, name: &str, status: &str) -> Vec<Payment> {
+    let mut later = route();
+    (later["shop"], later["exports"]) = (name.into(), json!({ name: layout() }));
+    later["exports"][name]["paid"] = json!([status]);
+    day.file["routes"][name] = later;
+    let mut rows = Vec::new();
+    for second in (-200..-190).chain(200..210) {
+        let order = format!("{name}{}", second + 1000);
+        day.sell(&order, second - 1);
+        day.key(&order, second, 200, json!({ "route": name }));
+        rows.push(Payment::new(&order, second, status));
+    }
+    for second in 100..130 {
+        day.sell(&format!("single{second}"), second);
+    }
+    rows
+}
+
+#[test]
+fn a_payment_that_only_the_provider_has_is_never_released() {
+    let (mut day, mut provider) = with_provider();
+    let (pending, stored) = (day.lost("0300", 0), day.stored("0400", 2, 500));
+    day.row("0300", 1, "pending");
+    day.stored("0500", 2, 500);
+    let never = day.stored("never", 3, 500);
+    provider.extend(["0200", "0300", "0400"].map(|order| Payment::new(order, 1, "paid")));
+    provider.push(Payment::new("0500", 1, "pending"));
+    provider[11].note("=1+1;@A1");
+
+    let printed = run(&day, &[("provider", &provider)]);
+
+    assert_eq!(
+        (printed.ids("provider-only"), printed.released()),
+        (vec![&*day.absent, &pending], vec![&*never])
+    );
+    assert_eq!(printed.ids("resolve"), [&day.ran]);
+    printed.checks(&stored, "never release").lists(&["0100", "0200", "0300", "0400"], &["0500"]);
+    let row = &printed.files["provider-only"][0];
+    let cells = ["status", "body", "response_headers", "provider.Payment", "provider.Note"]
+        .map(|it| &*row[it]);
+    assert_eq!(cells, ["", "", "Content-Type: application/json", "'p0200", "'=1+1;'@A1"]);
+    let cells = ["key_id", "error", "shop", "provider", "route"]
+        .map(|it| &*printed.files["charged"][1][it]);
+    assert_eq!(cells, [&day.absent, "timed-out", "no payment", "'p0200 (paid)", "charges"]);
+    let release =
+        day.command(&["release", "--ids=reconciled/provider-only.csv", "--reason=r", "--yes"]);
+    assert_eq!(release.says("its payments have run").code, 2);
+}
+
+#[test]
+fn the_shop_must_show_that_it_lacks_the_payment() {
+    let (mut day, mut provider) = with_provider();
+    provider.push(Payment::new("0200", 1, "paid"));
+    let options = day.options_of("provider", &provider);
+    let options = options.each_ref().map(String::as_str);
+    day.run_on(day.export(), 99, &options)
+        .checks(&day.absent, "shop: no row, but the export may be incomplete");
+    day.run_only(&options)
+        .checks(&day.absent, "shop: this run has no such --export. provider: paid");
+    day.row("0200", 1, "refunded");
+    day.run_with(&options).checks(&day.absent, "shop: refunded");
+}
+
+#[test]
+fn a_refund_a_failure_or_a_second_payment_at_the_provider_is_no_success() {
+    for (rows, why) in [
+        (&[("a", "paid"), ("a", "refunded")][..], "provider: paid, but also refunded"),
+        (&[("a", "declined")], "provider: only failed"),
+        (&[("a", "pending")], "provider: pending"),
+        (&[("a", "paid"), ("b", "paid")], "provider: several payments"),
+    ] {
+        let (day, mut provider) = with_provider();
+        provider.pop();
+        provider
+            .extend(rows.iter().map(|(id, status)| Payment::new("0100", 1, status).id(id).clone()));
+        assert!(
+            run(&day, &[("provider", &provider)]).checks(&day.ran, why).ids("resolve").is_empty()
+        );
+    }
+    let (mut day, provider) = with_provider();
+    day.is_decided(
+        run(&day, &[("provider", &provider[..10])]).says("no other export confirms"),
+        &[],
+    );
+    day.set(json!({ "exports": { "second": layout() } }));
+    day.is_decided(&run(&day, &[("provider", &provider), ("second", &provider[..10])]), &[]);
+    run(&day, &[("provider", &provider), ("second", &provider)])
+        .checks(&day.ran, "several providers");
+}
+
+#[test]
+fn several_files_with_one_name_are_one_export() {
+    let (mut day, mut first) = with_provider();
+    let before = day.rows.len();
+    for second in (-250..-245).chain(250..255) {
+        day.sell(&format!("other{}", second + 1000), second);
+    }
+    let mut second = day.rows[before..].to_vec();
+    second.push(Payment::new("0200", 1, "paid"));
+    first.truncate(11);
+    let ([first, _], _) = (day.options_of("provider", &first), day.options_of("second", &second));
+    let printed = day.run_with(&[&first, "--export=provider=second.csv", "--rows=provider=22"]);
+    assert_eq!((printed.code, printed.ids("provider-only")), (0, vec![&*day.absent]));
+    day.run_with(&[&first, "--rows=provider=11"]).is_withheld("10 of 20 controls are missing");
+}
+
+#[test]
+fn a_route_with_a_missing_doubted_or_damaged_export_holds_up_no_other() {
+    let mut day = Day::new();
+    let refunds = add_later_route(&mut day, "refunds", "refunded");
+    day.file["routes"]["refunds"]["reference"] = "refund".into();
+    for key in day.keys.iter_mut().filter(|key| key["route"] == "refunds") {
+        key["references"]["refund"] = key["references"]["order"].clone();
+    }
+    let lost =
+        day.key("c700", 0, 0, json!({ "route": "refunds", "references": { "refund": "r1" } }));
+    day.key("x", 0, 0, json!({ "route": "payouts" }));
+
+    let printed = run(&day, &[("refunds", &refunds)]);
+    assert_eq!((printed.code, printed.released()), (0, vec![&*day.absent, &lost]));
+    printed.says("the file lacks the route payouts, whose 1 unknown key");
+
+    for (printed, code, why) in [
+        (run(&day, &[]), 3, "no such --export"),
+        (
+            run(&day, &[("refunds", &[&refunds[..7], &refunds[8..]].concat())]),
+            3,
+            "may be incomplete",
+        ),
+        (run(&day, &[("refunds", &refunds[..3])]), 1, "an error kept this route"),
+    ] {
+        assert_eq!(
+            (printed.code, printed.released()),
+            (code, vec![&*day.absent]),
+            "{}",
+            printed.text
+        );
+        printed.checks(&lost, why).lists(&["0100"], &["r1"]);
+    }
+}
+
+#[test]
+fn a_later_step_is_resolved_by_an_export_of_its_own_but_never_released() {
+    for (name, status) in [("captures", "captured"), ("refunds", "refunded")] {
+        let mut day = Day::new();
+        let mut shop = add_later_route(&mut day, name, status);
+        day.file["routes"][name]["exports"]["provider"] =
+            day.file["routes"][name]["exports"][name].clone();
+        let mut provider = shop.clone();
+        let [both, only, neither, repeated] =
+            ["both", "only", "neither", "repeated"].map(|order| {
+                day.sell(order, -1);
+                day.key(order, 0, 0, json!({ "route": name }))
+            });
+        day.key("repeated", 60, 409, json!({ "route": name }));
+        shop.extend(["both", "repeated"].map(|order| Payment::new(order, 1, status)));
+        provider.extend(["both", "only", "repeated"].map(|order| Payment::new(order, 1, status)));
+        // The shop's row of this order can be older than its export.
+        day.stored("old", -DAY / 2, 201);
+        let old = day.key("old", 0, 0, json!({ "route": name }));
+        provider.push(Payment::new("old", 1, status));
+
+        let printed = run(&day, &[(name, &shop), ("provider", &provider)]);
+
+        let resolved: Vec<_> =
+            printed.ids("resolve").into_iter().filter(|id| *id != day.ran).collect();
+        assert_eq!(
+            (resolved, printed.ids("provider-only")),
+            (vec![&*both], vec![&*only]),
+            "{printed:#?}"
+        );
+        printed
+            .checks(&neither, "another key")
+            .checks(&repeated, "another key")
+            .checks(&old, "provider: paid");
+        assert_eq!(printed.released(), [&day.absent]);
+    }
+}
+
+#[test]
+fn an_export_of_charges_neither_resolves_nor_releases_a_refund() {
+    let mut day = Day::new();
+    add_later_route(&mut day, "refunds", "paid");
+    day.sell("recent", -1);
+    let [recent, expired] =
+        ["recent", "expired"].map(|order| day.key(order, 0, 0, json!({ "route": "refunds" })));
+
+    // The file has the same export for both routes.
+    day.file["routes"]["refunds"] = route();
+    let by_name = run(&day, &[]);
+    // Only the orders without a refund show that these are charges.
+    day.file["routes"]["refunds"] = json!({ "shop": "copy", "exports": { "copy": layout() } });
+    for field in ["reference", "request_timeout", "answer", "exports_cover_everything"] {
+        day.file["routes"]["refunds"][field] = route()[field].clone();
+    }
+    let by_content = run(&day, &[("copy", &day.rows)]);
+
+    for printed in [by_name, by_content] {
+        day.is_decided(&printed, &[]);
+        printed
+            .checks(&recent, "another key of its order can have written")
+            .checks(&expired, "may follow another");
+    }
+}
+
+#[test]
+fn an_export_that_two_routes_read_alike_proves_no_later_step() {
+    let mut day = Day::empty();
+    day.file["routes"]["captures"] = route();
+    // Each order is captured, so no row shows what `paid` means.
+    for second in (-300..-290).chain(300..310).chain([0]) {
+        day.sell(&format!("o{}", second + 1000), second - 1);
+        let status = if second == 0 { 0 } else { 200 };
+        day.absent =
+            day.key(&format!("o{}", second + 1000), second, status, json!({ "route": "captures" }));
+    }
+    day.run().checks(&day.absent, "another key of its order can have written");
+}
+
+#[test]
+fn a_key_is_not_released_if_another_route_has_its_order_under_another_name() {
+    let mut day = Day::new();
+    day.file["routes"]["v2"] = route();
+    day.file["routes"]["v2"]["reference"] = "invoice".into();
+    day.is_decided(&day.run(), &[]);
+    day.key("", 60, 201, json!({ "route": "v2", "references": { "invoice": "200" } }));
+    assert!(day.run().checks(&day.absent, "in another reference").released().is_empty());
+}
