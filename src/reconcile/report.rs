@@ -51,11 +51,8 @@ pub(super) fn of_route(route: &Route, summary: &Summary) -> Vec<String> {
             "  A refund can be missing, too, so prefer complete exports to these results."
                 .to_owned(),
         );
-    } else if !route.exports_cover_everything && !summary.notes.is_empty() {
-        lines.push(
-            "  This route releases nothing, because its `exports_cover_everything` is not true."
-                .to_owned(),
-        );
+    } else if let Some(why) = route.why_no_releases().filter(|_| !summary.notes.is_empty()) {
+        lines.push(format!("  This route releases nothing, because {why}."));
     }
     lines
 }

@@ -106,7 +106,7 @@ impl Run<'_> {
             let summary = case.judge(self.sources, |judged| results.add(&list, route, &judged));
 
             let has_keys = summary.unknown + summary.stored_5xx > 0;
-            let wants_releases = has_keys && route.exports_cover_everything;
+            let wants_releases = has_keys && route.why_no_releases().is_none();
             has_judged |= has_keys && summary.error.is_none();
             has_releases |= wants_releases && summary.doubts.is_empty();
             outcome.has_withheld |= wants_releases && !summary.doubts.is_empty();

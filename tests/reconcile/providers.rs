@@ -131,7 +131,7 @@ fn several_files_with_one_name_are_one_export() {
 #[test]
 fn a_route_with_a_missing_doubted_or_damaged_export_holds_up_no_other() {
     let mut day = Day::new();
-    let refunds = add_later_route(&mut day, "refunds", "refunded");
+    let refunds = add_later_route(&mut day, "refunds", "succeeded");
     day.file["routes"]["refunds"]["reference"] = "refund".into();
     for key in day.keys.iter_mut().filter(|key| key["route"] == "refunds") {
         key["references"]["refund"] = key["references"]["order"].clone();
@@ -161,6 +161,9 @@ fn a_route_with_a_missing_doubted_or_damaged_export_holds_up_no_other() {
         );
         printed.checks(&lost, why).lists(&["0100"], &["r1"]);
     }
+
+    day.file["routes"]["refunds"]["exports"]["refunds"]["paid"] = json!(["succeeded", "refunded"]);
+    run(&day, &[("refunds", &refunds)]).checks(&lost, "can stand in the row of a charge");
 }
 
 #[test]

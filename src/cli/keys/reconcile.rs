@@ -22,7 +22,8 @@ const DEFAULT_FOLDER: &str = "reconciled";
 
 const BEFORE_PROVIDER_ONLY: &str = "\
 # First record each order in the shop, and fill in `status` and `body` with the shop's response.
-# Or fill in 402, and refund only after this command. Never release these keys.";
+# Or fill in 402, and refund only after this command: see docs/runbook.md#oncegateretryoverdue.
+# Never release these keys.";
 
 #[derive(Args, Debug)]
 pub(crate) struct Reconcile {

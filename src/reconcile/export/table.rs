@@ -157,9 +157,7 @@ impl Header {
     }
 
     fn is_repeated_in(&self, cells: &StringRecord) -> bool {
-        // The byte order mark of a joined file hides that its first title is in quotes.
-        let is_title = |(cell, name): (&str, &String)| folded(cell).trim_matches('"') == name;
-        cells.iter().zip(&self.names).all(is_title)
+        cells.iter().zip(&self.names).all(|(cell, name)| folded(cell) == *name)
     }
 
     fn damage(&self, written: &str, cells: &StringRecord) -> Option<&'static str> {

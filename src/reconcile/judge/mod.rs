@@ -96,8 +96,7 @@ impl Case<'_> {
             let obstacle = if elsewhere.contains(&key.order) {
                 Some("a key of another route has its order in another reference")
             } else {
-                (!self.route.exports_cover_everything)
-                    .then_some("`exports_cover_everything` is not true")
+                self.route.why_no_releases()
             };
             let sightings: Vec<_> = readings.iter().map(|reading| &reading.sightings[at]).collect();
             let decision = decision::decide(key, self.orders, self.route, &sightings, obstacle);

@@ -20,7 +20,7 @@ pub(super) struct Route {
     /// The reference of its keys that the exports have, too.
     pub(super) reference: String,
     pub(super) request_timeout: Option<Millis>,
-    pub(super) exports_cover_everything: bool,
+    exports_cover_everything: bool,
     pub(super) answer: Answer,
     /// That of the shop comes first.
     pub(super) exports: Vec<Layout>,
@@ -78,6 +78,21 @@ impl Plan {
         };
         let routes = self.routes.iter().filter(move |route| route.exports.iter().any(is_alike));
         routes.map(|route| &*route.name)
+    }
+}
+
+// === impl Route ===
+
+impl Route {
+    /// Why the file allows no release on this route, however complete its exports are.
+    pub(super) fn why_no_releases(&self) -> Option<&'static str> {
+        if !self.exports_cover_everything {
+            return Some("`exports_cover_everything` is not true");
+        }
+        let mut paid = self.exports.iter().flat_map(|layout| &layout.paid);
+        // That row can be older than the export.
+        paid.any(|status| status.contains("refund"))
+            .then_some("a status like `refunded` can stand in the row of a charge")
     }
 }
 
