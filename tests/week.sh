@@ -8,8 +8,6 @@
 #   tests/week.sh middlewares [-k PATTERN]      only the middlewares; the arguments go to unittest
 #   tests/week.sh sample                        the same, without the tests that are marked `not_in_sample`
 #
-# Without further arguments, it also tests examples/reconcile.
-#
 # The rows defaults, expect_continue, probe and receipts run Django and Express. The row packages runs
 # four stacks side by side, which use the packages in middleware/ and charge a mock provider. The rows
 # DRF, FastAPI, Knex and Sequelize have two servers of one stack, and run only if --rows names them.
@@ -74,10 +72,6 @@ clean_up() {
 }
 trap clean_up EXIT
 
-if [[ $# == 0 || $* == middlewares ]]; then
-  tests/tools/apt.sh faketime
-  "$python" -m unittest discover --start-directory tests/reconcile
-fi
 tests/servers/postgres.sh start
 if [[ -n $needs_example ]]; then
   "$python" tests/week/middlewares.py "${@:2}"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the types in benches, examples, tests/image, tests/ops, tests/reconcile and tests/week, and lints their JavaScript.
+# Checks the types in benches, examples, tests/image, tests/ops and tests/week, and lints their JavaScript.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -7,8 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 . tests/week/install.sh
 
 "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
-  benches/{compare,cost}/*.py tests/chart/{images,shop}.py examples/orders/*/*.py examples/receipts/*.py tests/image/*.py tests/ops/*.py tests/week/*.py tests/week/apps/*.py
-"$python" -m mypy --strict --cache-dir "$venv/mypy-cache" examples/reconcile/*.py tests/reconcile/*.py
+  benches/{compare,cost,reconcile}/*.py tests/chart/{images,shop}.py examples/orders/*/*.py examples/receipts/*.py tests/image/*.py tests/ops/*.py tests/week/*.py tests/week/apps/*.py
 # The helpers that it imports have no types.
 MYPYPATH=tests/compatibility "$python" -m mypy --strict --cache-dir "$venv/mypy-cache" \
   --follow-imports silent --allow-untyped-calls tests/release/upgrade_spellings.py
