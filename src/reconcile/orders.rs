@@ -51,12 +51,13 @@ impl<'a> Orders<'a> {
         keys.len() == MAX_KEYS || keys.iter().any(|other| other.step() != key.step())
     }
 
-    /// Whether each other key of its order is a step on another route, which had succeeded before this key began.
-    pub(super) fn only_follows_successes(&self, key: &Key) -> bool {
+    /// Whether each other key of its order is a step on another route, which had succeeded or was declined before
+    /// this key began.
+    pub(super) fn only_follows_other_routes(&self, key: &Key) -> bool {
         let is_earlier_step = |other: &Key| {
             other.route != key.route
                 && other.reference == key.reference
-                && other.has_succeeded()
+                && (other.has_succeeded() || other.was_declined() && !other.may_have_run)
                 && other.since <= key.begun
         };
         self.has_order(key) && self.others(key).all(is_earlier_step)

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use csv::StringRecord;
+use oncegate_core::domain::CallerName;
 
 use super::{
     list::{Key, List},
@@ -21,6 +22,9 @@ const COLUMNS: [&str; 8] =
     ["route", "order", "time", "result", "key_id", "request", "caller", "finding"];
 const PAID_TWICE: &str = "may be paid twice";
 const SEVERAL_CALLERS: &str = "several callers";
+
+/// If callers have names of several forms, each could be most others. Above this, they count as one caller.
+const MAX_MIXED_KEYS: usize = 1000;
 
 pub(crate) struct PaidTwice<'a> {
     /// The name of the reference that has the order.
@@ -130,7 +134,12 @@ impl PaidTwice<'_> {
 impl<'a> Found<'a> {
     /// The keys have one route and one order number, and each may have paid.
     fn add(&mut self, keys: &[&'a Key], list: &'a List) {
-        let groups = by_caller(keys, |key| list.text(list.value(key, CALLER)), |_| true);
+        let caller = |key: &Key| list.text(list.value(key, CALLER));
+        let form = |key: &Key| CallerName::read(caller(key)).form();
+        let is_crowd =
+            keys.len() > MAX_MIXED_KEYS && keys.iter().any(|key| form(key) != form(keys[0]));
+        let groups =
+            if is_crowd { vec![(None, keys.to_vec())] } else { by_caller(keys, caller, |_| true) };
         let places = groups.into_iter().map(|(_, own)| own.iter().map(|key| key.place).collect());
         let mut groups: Vec<Vec<u32>> = places.collect();
         // Two names of one caller have the same keys.

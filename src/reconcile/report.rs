@@ -77,7 +77,7 @@ pub(super) fn of_files(results: &Results<'_>, folder: &Path, has_releases: bool)
         lines.push(line(results.release_5xx.len(), RELEASE_5XX, "stored 5xx in no export"));
     }
     lines.push(line(results.provider_only.len(), PROVIDER_ONLY, "paid, but not in the shop"));
-    lines.push(line(results.check.len(), CHECK, "to look up by hand"));
+    lines.push(line(results.check.len(), CHECK, "for a person"));
     let reasons = results.reasons().into_iter().take(MAX_REASONS_SHOWN);
     lines.extend(reasons.map(|(why, count)| format!("{:>15} {why}", number(count))));
     let (certain, others) =

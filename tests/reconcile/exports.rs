@@ -68,6 +68,34 @@ fn a_cell_with_two_references_belongs_to_no_key() {
 }
 
 #[test]
+fn a_row_counts_for_each_order_that_its_cell_can_name() {
+    let mut day = Day::new();
+    let keys = ["1700", "1700 B", "17", "18"].map(|order| day.lost(order, 0));
+    day.paid("1700 B", 1);
+    day.paid("17-2", -120);
+    day.paid("18", 1);
+    day.row("18-R", 60, "refunded");
+    for row in &mut day.rows {
+        row.order.insert_str(0, "Order ");
+    }
+    day.set_column("pattern", "Order {}");
+    let printed = day.run();
+    day.is_decided(printed.lists(&["0100", "18"], &["17", "1700", "1700 B"]), &[]);
+    for id in &keys {
+        printed.checks(id, "`pattern` can also find another");
+    }
+}
+
+#[test]
+fn a_placeholder_for_a_missing_date_can_be_any_time() {
+    let day = Day::new();
+    for date in ["0000-01-01T13:00:01Z", "0001-01-01 00:00:00", "1970-01-01 00:00:00"] {
+        day.run_on(format!("{}p,,{date},paid,\n", day.export()), 12, &[])
+            .is_withheld("its time is unreadable");
+    }
+}
+
+#[test]
 fn a_damaged_export_writes_nothing() {
     let day = Day::new();
     let export = day.export();
@@ -76,9 +104,10 @@ fn a_damaged_export_writes_nothing() {
         (format!("{export}p,0200,a,b,c,d\n"), "line 13: the row has more cells"),
         (format!("{export}\n\np,1,,,\"cut o"), "line 15: a quote is not closed"),
         (format!("{export}p,1,,,\"open\np,0200,,paid,shut\"\n"), "line 13: a quote is not closed"),
-        (format!("{export}p,\"02\"00,,paid,\n"), "line 13: a quote is not closed, or text follows"),
+        (format!("{export}p,\"02\"00,,paid,\n"), "line 13: a quote is not closed, or has text"),
         (export.split_inclusive('\n').take(5).collect(), "only 4 of 10 controls"),
         ("PK\u{3}\u{4}\u{14}\0".into(), "is not text"),
+        (format!("{export}p, \"0200\",,paid,\n"), "or a space beside it"),
         ("\n".into(), "is empty"),
         (export.split_inclusive('\n').take(1).collect(), "a header, but no rows"),
         (export.replace("paid", "bezahlt"), "Line 2 has the status `bezahlt`"),

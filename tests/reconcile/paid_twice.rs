@@ -260,3 +260,17 @@ fn the_order_can_have_another_name() {
         [("'7", 2)].into()
     );
 }
+
+#[test]
+fn over_a_thousand_callers_of_one_number_count_as_one_only_if_some_are_unknown() {
+    let mut day = Day::empty();
+    for caller in 0..=1000 {
+        day.key("1", 0, 201, json!({ "references": { "caller": format!("shop-{caller}") } }));
+    }
+    search(&day, &[]).says("Of 1,001 orders, 0 may");
+    day.stored("1", 0, 201);
+    assert_eq!(
+        search(&day, &[]).says("Of 1 order, 1 may").column("twice", "finding"),
+        ["may be paid twice"; 1002]
+    );
+}

@@ -223,7 +223,7 @@ fn an_export_of_charges_neither_resolves_nor_releases_a_refund() {
     let by_content = run(&day, &[("copy", &day.rows)]);
 
     for printed in [by_name, by_content] {
-        day.is_decided(&printed, &[]);
+        assert_eq!(printed.released(), [&day.absent]);
         printed
             .checks(&recent, "another key of its order can have written")
             .checks(&expired, "may follow another");
@@ -231,25 +231,105 @@ fn an_export_of_charges_neither_resolves_nor_releases_a_refund() {
 }
 
 #[test]
-fn an_export_that_two_routes_read_alike_proves_no_later_step() {
+fn only_evidence_shows_that_a_paid_row_is_not_that_of_the_authorization() {
+    // Each order is captured at once, and has one row.
     let mut day = Day::empty();
-    day.file["routes"]["captures"] = route();
-    // Each order is captured, so no row shows what `paid` means.
     for second in (-300..-290).chain(300..310).chain([0]) {
-        day.sell(&format!("o{}", second + 1000), second - 1);
-        let status = if second == 0 { 0 } else { 200 };
-        day.absent =
-            day.key(&format!("o{}", second + 1000), second, status, json!({ "route": "captures" }));
+        let (order, status) = (format!("o{}", second + 1000), if second == 0 { 0 } else { 200 });
+        day.sell(&order, second - 1);
+        day.absent = day.key(&order, second, status, json!({ "route": "captures" }));
     }
-    day.run().checks(&day.absent, "another key of its order can have written");
+    let is_checked = |day: &Day| {
+        day.run().checks(&day.absent, "another key of its order can have written");
+    };
+    day.file["routes"]["captures"] = route();
+    is_checked(&day);
+    day.set_column("paid", ["paid", "settled", "processing"]);
+    is_checked(&day);
+    day.judge_only("captures");
+    is_checked(&day);
+    // Abandoned carts say nothing about an authorization.
+    for second in 0..20 {
+        day.key(&format!("cart{second}"), second, 201, json!({ "request": { "path": "/carts" } }));
+    }
+    is_checked(&day);
+
+    day.stored("uncaptured", 5, 201);
+    day.row("uncaptured", 5, "authorized");
+    assert_eq!(day.run().ids("resolve"), [&day.absent]);
+    day.sell("paid-without-a-capture", 5);
+    is_checked(&day);
 }
 
 #[test]
-fn a_key_is_not_released_if_another_route_has_its_order_under_another_name() {
+fn a_capture_counts_by_the_status_in_the_row_of_its_authorization() {
+    for (route, is_resolved) in [("captures", true), ("refunds", false)] {
+        let mut day = Day::empty();
+        day.judge_only(route);
+        for second in (-300..-290).chain(300..310).chain([0]) {
+            let (order, status) =
+                (format!("o{}", second + 1000), if second == 0 { 0 } else { 200 });
+            day.stored(&order, second - 90, 402);
+            day.sell(&order, second - 60);
+            day.ran = day.key(&order, second, status, json!({ "route": route }));
+        }
+        day.run().checks(&day.ran, "began before this attempt");
+        day.stored("uncaptured", 5, 201);
+        day.row("uncaptured", 5, "authorized");
+        assert_eq!(day.run().ids("resolve") == [&day.ran], is_resolved);
+        day.rows[20].second = -3600;
+        day.run().checks(&day.ran, "began before this attempt");
+    }
+}
+
+#[test]
+fn a_key_needs_a_person_if_another_route_has_its_order_under_another_name() {
     let mut day = Day::new();
     day.file["routes"]["v2"] = route();
     day.file["routes"]["v2"]["reference"] = "invoice".into();
     day.is_decided(&day.run(), &[]);
-    day.key("", 60, 201, json!({ "route": "v2", "references": { "invoice": "200" } }));
-    assert!(day.run().checks(&day.absent, "in another reference").released().is_empty());
+    for invoice in ["100", "200"] {
+        day.key("", 10, 201, json!({ "route": "v2", "references": { "invoice": invoice } }));
+    }
+    day.run().checks(&day.absent, "in another reference").checks(&day.ran, "in another reference");
+}
+
+#[test]
+fn a_payment_that_an_export_of_refunds_names_is_no_success() {
+    let (mut day, mut provider) = with_provider();
+    let mut refunds = add_later_route(&mut day, "refunds", "succeeded");
+    let kept = day.lost("0300", 0);
+    day.paid("0300", 1);
+    provider.extend_from_slice(&day.rows[11..]);
+    provider.push(Payment::new("0200", 1, "paid"));
+    // Somebody has refunded both by hand, so they have no keys.
+    refunds.push_mut(Payment::new("r1", 60, "succeeded")).note("For order #0100.");
+    refunds.push_mut(Payment::new("r2", 60, "succeeded")).note("p0200");
+
+    let printed = run(&day, &[("provider", &provider), ("refunds", &refunds)]);
+
+    printed
+        .checks(&day.ran, "an export of refunds has")
+        .checks(&day.absent, "an export of refunds has");
+    assert_eq!(printed.ids("resolve"), [&kept]);
+}
+
+#[test]
+fn a_status_that_successful_payments_have_shows_no_missing_order() {
+    let (mut day, mut provider) = with_provider();
+    day.stored("sent", 100, 201);
+    for (order, second) in [("sent", 100), ("0200", 1)] {
+        day.row(order, second, "shipped");
+        provider.push(Payment::new(order, second, "paid"));
+    }
+    run(&day, &[("provider", &provider)])
+        .checks(&day.absent, "successful payments have its status");
+}
+
+#[test]
+fn only_failed_payments_is_no_reason_if_another_key_may_have_paid() {
+    let mut day = Day::new();
+    day.key("0200", -100, 201, json!({ "route": "v1" }));
+    day.row("0200", 1, "declined");
+    day.run().checks(&day.absent, "no paid row, but another key");
 }

@@ -67,7 +67,7 @@ fn each_doubtful_key_goes_to_a_person_with_its_reason() {
         ("repeated", "one id", &[(1, "paid"), (3, "paid")]),
         ("twice", "several payments", &[(1, "paid")]),
         ("bare", "also refunded", &[(1, "paid")]),
-        ("crowded", "too many rows", &[(1, "paid"); 100]),
+        ("crowded", "too many rows", &[(1, "paid"); 50]),
     ] {
         reasons.push((day.lost(order, 0), why));
         for (second, status) in rows {
@@ -77,7 +77,7 @@ fn each_doubtful_key_goes_to_a_person_with_its_reason() {
     day.paid("twice", 1).id("other");
     day.row("", DAY, "refunded").id("pbare");
 
-    let printed = day.run_on(day.export(), day.rows.len() - 99, &[]);
+    let printed = day.run_on(day.export(), day.rows.len() - 49, &[]);
 
     day.is_decided(&printed, &[]);
     assert_eq!(printed.ids("check").len(), reasons.len());
@@ -221,7 +221,10 @@ fn only_a_json_number_is_stored_outside_a_string() {
     day.set(json!({ "answer": { "body": r#"{"id":"\"${Payment}","amount":${Note}}"# } }));
     let printed = day.run();
     assert_eq!(printed.column("resolve", "body"), [r#"{"id":"\"po0","amount":19.90}"#]);
-    assert_eq!(printed.column("check", "why"), ["a cell for the response is not a JSON number"; 6]);
+    assert_eq!(
+        printed.column("check", "why"),
+        ["the cell `Note` for the response is not a JSON number"; 6]
+    );
 }
 
 #[test]
@@ -236,7 +239,7 @@ fn a_cell_adds_no_header_and_leaves_its_path_alone() {
     let headers = printed.column("resolve", "response_headers");
     assert_eq!(headers, ["Location: /charges/EUR\nContent-Type: application/json"]);
     assert_eq!(
-        printed.column("check", "why").iter().filter(|why| why.contains("for a header")).count(),
+        printed.column("check", "why").iter().filter(|why| why.contains("into a header")).count(),
         3
     );
 }

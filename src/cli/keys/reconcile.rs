@@ -23,7 +23,7 @@ const DEFAULT_FOLDER: &str = "reconciled";
 const BEFORE_PROVIDER_ONLY: &str = "\
 # First record each order in the shop, and fill in `status` and `body` with the shop's response.
 # Or fill in 402, and refund only after this command: see docs/runbook.md#oncegateretryoverdue.
-# Never release these keys.";
+# Never release these keys. The next run of `reconcile` deletes this file, so keep a copy of your work.";
 
 #[derive(Args, Debug)]
 pub(crate) struct Reconcile {
@@ -129,8 +129,8 @@ async fn blank(
     let has_timeouts = served.iter().any(|route| route.request_timeout_seconds.is_some());
     let text = blank_file(&blank, sources, !has_timeouts).map_err(Failed::Refused)?;
     let note = format!(
-        "{0} is missing or empty, so this is a blank one. Save it with `> {0}`, fill it in, and run this again.\n",
-        shell_word(&file.to_string_lossy()),
+        "{} is missing or empty, so this is a blank one. Fill it in, save it under that name, and run this again.\n",
+        file.display(),
     );
     Ok(Output { text, note, exit: Exit::Usage })
 }

@@ -41,9 +41,10 @@ impl DateOrder {
         let is_named = |name: &str| month.get(..3).is_some_and(|it| it.eq_ignore_ascii_case(name));
         let named = || (1..).zip(MONTHS).find(|(_, name)| is_named(name)).map(|it| it.0);
         let month = Month::try_from(month.parse::<u8>().ok().or_else(named)?).ok()?;
-        let date =
-            Date::from_calendar_date(century + year.parse::<i32>().ok()?, month, day.parse().ok()?);
-        Some(date.ok()?.with_time(Time::MIDNIGHT).as_utc().unix_timestamp() * SECOND)
+        // An earlier year is a database's placeholder for a missing date.
+        let year = Some(century + year.parse::<i32>().ok()?).filter(|year| *year > 1970)?;
+        let date = Date::from_calendar_date(year, month, day.parse().ok()?).ok()?;
+        Some(date.with_time(Time::MIDNIGHT).as_utc().unix_timestamp() * SECOND)
     }
 }
 

@@ -16,11 +16,11 @@ use super::{
     names::{Groups, Name},
     periods::{Millis, SKEW, Span},
     tally::Tally,
-    text::quoted,
+    text::{quoted, simplified},
 };
 
 /// A reference with this many rows is no order.
-const MAX_ROWS: usize = 100;
+const MAX_ROWS: usize = 50;
 
 #[derive(Debug)]
 pub(super) struct Evidence<'a> {
@@ -34,6 +34,8 @@ pub(super) struct Evidence<'a> {
     pub(super) missing_controls: Vec<&'a Key>,
     /// The steps that most successful payments go through, such as "received".
     pub(super) usual_statuses: HashSet<Name>,
+    /// Those of successful payments that have no paid row, such as "shipped".
+    pub(super) statuses_after_success: HashSet<Name>,
     /// What most successful payments have, such as "available" in `refund_status`.
     pub(super) harmless_signs: HashSet<&'a str>,
     /// The order of each payment's id. [`Name::OTHER`] if it has several.
@@ -48,6 +50,8 @@ pub(super) struct Event<'a> {
     pub(super) row: &'a Row,
     /// `None` if it is unreadable or ambiguous.
     pub(super) time: Option<Span>,
+    /// Whether its cell can name another order, too.
+    pub(super) is_ambiguous: bool,
 }
 
 /// The rows with one id, the oldest first. Each has a clear time.
@@ -85,6 +89,7 @@ impl<'a> Evidence<'a> {
             strays: Vec::new(),
             missing_controls: Vec::new(),
             usual_statuses: HashSet::default(),
+            statuses_after_success: HashSet::default(),
             harmless_signs: HashSet::default(),
             owners: HashMap::default(),
             events: Groups::new(Vec::new(), |event: &Event<'_>| event.order),
@@ -134,14 +139,19 @@ impl<'a> Evidence<'a> {
         events: &mut Vec<Event<'a>>,
     ) {
         let mut search = strays::Search::new(self.incident);
+        let open: HashSet<_> = self.incident.open.iter().map(|key| key.order).collect();
         let mut starts = Vec::new();
         for row in &part.rows {
             let spans = clock.read(self.export.text(row.time));
             starts.extend(spans.first().map(|span| span.start));
-            let before = events.len();
-            let orders = self.orders_of(row, wanted);
-            events.extend(orders.map(|order| Event { order, row, time: only(&spans) }));
-            search.add(row, spans, events.len() > before);
+            // A refund's row can have the payment's id without its reference.
+            let by_id = || self.owners.get(&row.id).copied().filter(|owner| *owner != Name::OTHER);
+            let own = Some(row.order).filter(|order| wanted.contains(order)).or_else(by_id);
+            let others = self.other_orders(row, own);
+            let (time, is_ambiguous) = (only(&spans), !others.is_empty());
+            let orders = own.into_iter().chain(others.into_iter().filter(|it| open.contains(it)));
+            events.extend(orders.map(|order| Event { order, row, time, is_ambiguous }));
+            search.add(row, spans, own.is_some());
         }
         self.strays.extend(search.finish(self.export, part, clock));
         let is_in_order = starts.is_sorted() || starts.iter().rev().is_sorted();
@@ -150,20 +160,24 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    fn orders_of(&self, row: &Row, wanted: &HashSet<Name>) -> impl Iterator<Item = Name> + use<> {
-        // A refund's row can have the payment's id without its reference.
-        let by_id = || self.owners.get(&row.id).copied().filter(|owner| *owner != Name::OTHER);
-        let own = Some(row.order).filter(|order| wanted.contains(order)).or_else(by_id);
-        let mut longer = Vec::new();
+    /// The orders beside its `own` that a row can name, if its reference goes on, or ends earlier.
+    fn other_orders(&self, row: &Row, own: Option<Name>) -> Vec<Name> {
+        let (orders, export) = (self.incident.orders, self.export);
+        let mut others = Vec::new();
         if row.may_be_cut && !row.reference.is_empty() {
-            let (start, list) = (self.export.reference_of(row), self.incident.orders.list);
-            let fits = |key: &&&Key| list.text(key.reference).starts_with(start);
-            longer.extend(self.incident.open.iter().filter(fits).map(|key| key.order));
-            longer.retain(|order| Some(*order) != own);
-            longer.sort_unstable();
-            longer.dedup();
+            let start = export.reference_of(row);
+            let fits = |key: &&&Key| orders.list.text(key.reference).starts_with(start);
+            others.extend(self.incident.open.iter().filter(fits).map(|key| key.order));
         }
-        own.into_iter().chain(longer)
+        if let Some(pattern) = &export.layout.pattern {
+            let readings = pattern.readings(export.text(row.cell));
+            let named = readings.map(|reference| orders.list.names.find(&simplified(reference)));
+            others.extend(named.filter(|order| !orders.keys_of(*order).is_empty()));
+        }
+        others.retain(|order| Some(*order) != own);
+        others.sort_unstable();
+        others.dedup();
+        others
     }
 
     fn learn_from_controls(&mut self) {
@@ -171,6 +185,10 @@ impl<'a> Evidence<'a> {
         self.missing_controls =
             controls.iter().copied().filter(|key| !self.has_control(key)).collect();
         let found = controls.len() - self.missing_controls.len();
+        let rows = controls.iter().map(|key| self.of(key).iter().map(|event| event.row));
+        let unpaid = rows.filter(|rows| !rows.clone().any(Row::is_paid)).flatten();
+        self.statuses_after_success =
+            unpaid.filter(|row| !row.has_failed()).map(|row| row.status).collect();
         let export = self.export;
         self.usual_statuses = self.of_most_controls(found, |row| [row.status]);
         self.harmless_signs = self.of_most_controls(found, |row| export.refund_signs(row));
@@ -213,6 +231,8 @@ impl<'a> Evidence<'a> {
     pub(super) fn flaw(&self, event: &Event<'_>) -> Option<&'static str> {
         if event.row.may_be_cut {
             Some("its row may be cut off, because the export has no final newline")
+        } else if event.is_ambiguous {
+            Some("a row has its reference, but `pattern` can also find another there")
         } else if event.row.id.is_empty() || self.owners.get(&event.row.id) == Some(&Name::OTHER) {
             Some("a payment has no id of its own")
         } else {

@@ -73,7 +73,7 @@ impl<'a> Search<'a> {
         for row in &part.rows {
             if let Some(events) = payments.get_mut(&payment_of(row)) {
                 let time = only(&clock.read(export.text(row.time)));
-                events.push(Event { order: Name::EMPTY, row, time });
+                events.push(Event { order: Name::EMPTY, row, time, is_ambiguous: false });
             }
         }
         let failed =

@@ -23,7 +23,7 @@ pub(in crate::reconcile) struct Source {
 pub(in crate::reconcile) struct File {
     pub(in crate::reconcile) path: PathBuf,
     /// `None` if it is no text.
-    pub(super) text: Option<String>,
+    pub(in crate::reconcile) text: Option<String>,
 }
 
 // === impl Sources ===

@@ -168,7 +168,7 @@ impl Header {
         if written.contains('"')
             && (!has_whole_quotes(written, cells) || cells.iter().any(holds_rows))
         {
-            return Some("a quote is not closed, or text follows it");
+            return Some("a quote is not closed, or has text or a space beside it");
         }
         let has_more = cells.iter().skip(self.names.len()).any(|cell| !trim(cell).is_empty());
         has_more.then_some("the row has more cells than the header")
@@ -181,7 +181,11 @@ fn has_whole_quotes(written: &str, cells: &StringRecord) -> bool {
     cells.iter().all(|cell| {
         let is_quoted = rest.starts_with(b"\"");
         let length = cell.len() + if is_quoted { cell.matches('"').count() + 2 } else { 0 };
-        let is_whole = !is_quoted || rest.get(length - 1) == Some(&b'"');
+        let is_whole = if is_quoted {
+            rest.get(length - 1) == Some(&b'"')
+        } else {
+            !trim(cell).starts_with('"')
+        };
         rest = rest.get(length + 1..).unwrap_or_default();
         is_whole
     })

@@ -39,7 +39,9 @@ pub(super) fn of(key: &Key, evidence: &Evidence<'_>) -> Option<Charge> {
         return Some(Charge::maybe(shown(evidence.of(key), evidence)));
     }
     let own = Own::new(key, evidence);
-    let mut payments = own.payments.iter().filter_map(|events| Payment::of(events));
+    let named_clearly =
+        own.payments.iter().filter(|events| !events.iter().any(|it| it.is_ambiguous));
+    let mut payments = named_clearly.filter_map(|events| Payment::of(events));
     let is_certain =
         payments.any(|it| own.is_paid_in_attempt(&it) && !own.may_belong_to_retry(&it));
     (!own.payments.is_empty())

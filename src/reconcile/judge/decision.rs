@@ -20,13 +20,12 @@ pub(in crate::reconcile) enum Decision<'a> {
     Check(String),
 }
 
-/// The sightings are in the order of the route's exports. `obstacle` says why this key must not be released.
+/// The sightings are in the order of the route's exports.
 pub(super) fn decide<'a>(
     key: &Key,
     orders: &Orders<'_>,
     route: &'a Route,
     sightings: &[&'a Sighting],
-    obstacle: Option<&str>,
 ) -> Decision<'a> {
     if let Some(why) = beyond_any_export(key, orders) {
         return Decision::Check(why.to_owned());
@@ -53,13 +52,14 @@ pub(super) fn decide<'a>(
                     let is_confirmed = sightings.len() == 1 || !paid_elsewhere.is_empty();
                     Decision::Resolve { body, headers, is_confirmed }
                 }
-                Err(why) => check(why),
+                Err(why) => Decision::Check(why),
             }
         }
         (Finding::Absent | Finding::Unpaid(_), [(name, cells)]) if !is_contradicted => {
             Decision::ProviderOnly(name, cells)
         }
         _ if sightings.iter().all(|it| matches!(it.finding, Finding::Absent)) => {
+            let obstacle = route.why_no_releases();
             obstacle.map_or(Decision::Release, |why| Decision::Check(format!("no row, but {why}")))
         }
         _ => {
@@ -80,6 +80,6 @@ fn beyond_any_export(key: &Key, orders: &Orders<'_>) -> Option<&'static str> {
     } else if key.reference.is_empty() {
         Some(NO_REFERENCE)
     } else {
-        (!orders.only_follows_successes(key)).then_some(SHARED_ORDER)
+        (!orders.only_follows_other_routes(key)).then_some(SHARED_ORDER)
     }
 }

@@ -2,20 +2,18 @@
 
 mod charges;
 mod decision;
+mod elsewhere;
 mod notes;
 mod reading;
 mod verdict;
 
-use foldhash::HashSet;
-
-use self::reading::Reading;
 pub(super) use self::{decision::Decision, reading::Sighting};
+use self::{elsewhere::Elsewhere, reading::Reading};
 use super::{
     Unusable,
     export::Sources,
     incident::Incident,
     list::Key,
-    names::Name,
     orders::Orders,
     periods::Millis,
     plan::{Plan, Route},
@@ -91,15 +89,13 @@ impl Case<'_> {
                 .doubts
                 .extend(reading.doubts.iter().map(|doubt| (layout.name.clone(), doubt.clone())));
         }
-        let elsewhere = self.orders_under_other_references();
+        let elsewhere = Elsewhere::new(self.orders.list, self.route, self.plan, sources);
         for (at, key) in open.into_iter().enumerate() {
-            let obstacle = if elsewhere.contains(&key.order) {
-                Some("a key of another route has its order in another reference")
-            } else {
-                self.route.why_no_releases()
-            };
             let sightings: Vec<_> = readings.iter().map(|reading| &reading.sightings[at]).collect();
-            let decision = decision::decide(key, self.orders, self.route, &sightings, obstacle);
+            let decision = match elsewhere.doubt(key, &sightings) {
+                Some(why) => Decision::Check(why.to_owned()),
+                None => decision::decide(key, self.orders, self.route, &sightings),
+            };
             add(Judged { key, decision: Some(decision), sightings: &sightings });
         }
         summary
@@ -146,12 +142,5 @@ impl Case<'_> {
             });
         }
         Ok(readings)
-    }
-
-    /// The orders of the file's other routes that call them by another name.
-    fn orders_under_other_references(&self) -> HashSet<Name> {
-        let others =
-            self.plan.routes.iter().filter(|other| other.reference != self.route.reference);
-        others.flat_map(|other| self.orders.list.orders_of(&other.name, &other.reference)).collect()
     }
 }

@@ -76,11 +76,10 @@ impl Reading {
         let evidence = Evidence::new(incident, &export)?;
         let completeness = Completeness::new(&evidence, |_| false);
         let doubts = completeness.doubts();
-        let alike = plan.routes_like(layout).map(|route| names.find(route));
         let judge = Judge {
             evidence: &evidence,
             steps: Steps::new(&evidence, sequence),
-            earlier_steps: EarlierSteps::new(&evidence, alike),
+            earlier_steps: EarlierSteps::new(&evidence, plan),
             of_last_steps: Completeness::new(&evidence, |key| sequence.can_be_followed(key)),
             completeness,
             has_doubts: !doubts.is_empty(),
@@ -96,7 +95,7 @@ impl Reading {
             finding: match verdict {
                 Verdict::Paid(row) => Finding::Paid(cells[&row.place].clone()),
                 Verdict::NoRow => judge.without_row(key),
-                Verdict::Unpaid(why) => judge.unpaid(key, why.to_owned()),
+                Verdict::Unpaid(why) => judge.with_unpaid_rows(key, why),
                 Verdict::Unclear(why) => Finding::Unclear(why.to_owned()),
             },
             payments: charges::shown(evidence.of(key), &evidence),
@@ -127,7 +126,7 @@ impl Sighting {
 
 impl<'a> Judge<'a> {
     fn verdict(&self, key: &Key) -> Verdict<'a> {
-        match verdict::of(key, self.evidence) {
+        match verdict::of(key, self.earlier_steps.time_of_row(key), self.evidence) {
             Verdict::Paid(_) if self.earlier_steps.can_explain_a_row(key) => {
                 Verdict::Unclear("paid, but another key of its order can have written that row")
             }
@@ -153,6 +152,18 @@ impl<'a> Judge<'a> {
             return Finding::Absent;
         };
         self.unpaid(key, format!("no row, but {why}"))
+    }
+
+    /// A person may release a key with only failed payments, so the reason must name what speaks against that.
+    fn with_unpaid_rows(&self, key: &Key, why: &str) -> Finding {
+        let why = if key.may_have_run {
+            format!("no paid row, but {MAY_HAVE_RUN}")
+        } else if self.evidence.incident.orders.is_sole_owner(key) {
+            why.to_owned()
+        } else {
+            format!("no paid row, but {SHARED_ORDER}")
+        };
+        self.unpaid(key, why)
     }
 
     fn unpaid(&self, key: &Key, why: String) -> Finding {

@@ -1,7 +1,7 @@
 //! Says what one export shows of a key's payment.
 
 use crate::reconcile::{
-    evidence::{Evidence, Payment},
+    evidence::{Event, Evidence, Payment},
     export::Row,
     list::Key,
     periods::Span,
@@ -17,7 +17,8 @@ pub(super) enum Verdict<'a> {
     Unclear(&'static str),
 }
 
-pub(super) fn of<'a>(key: &Key, evidence: &Evidence<'a>) -> Verdict<'a> {
+/// Its payment must begin within `attempt`.
+pub(super) fn of<'a>(key: &Key, attempt: Span, evidence: &Evidence<'a>) -> Verdict<'a> {
     let events = evidence.of(key);
     if events.is_empty() {
         return Verdict::NoRow;
@@ -37,24 +38,31 @@ pub(super) fn of<'a>(key: &Key, evidence: &Evidence<'a>) -> Verdict<'a> {
     let live: Vec<_> = payments.filter(|payment| !payment.has_failed()).collect();
     let has_moved_money =
         events.iter().any(|it| it.row.is_paid() || evidence.shows_a_refund(it.row));
+    let is_like_a_success =
+        |it: &Event<'_>| evidence.statuses_after_success.contains(&it.row.status);
     match &live[..] {
         [] if has_moved_money => Verdict::Unclear("only failed payments, but a row shows a refund"),
         [] => Verdict::Unpaid("only failed payments"),
+        _ if !has_moved_money && events.iter().any(is_like_a_success) => {
+            Verdict::Unclear("not in `paid`, but successful payments have its status, too")
+        }
         _ if !has_moved_money => Verdict::Unpaid("pending, or another status"),
-        [payment] => paid_row(key, payment, evidence).map_or_else(Verdict::Unclear, Verdict::Paid),
+        [payment] => {
+            paid_row(attempt, payment, evidence).map_or_else(Verdict::Unclear, Verdict::Paid)
+        }
         [..] => Verdict::Unclear("several payments, or a payment and its refund"),
     }
 }
 
 /// Judges the only payment of a key that didn't fail.
 fn paid_row<'a>(
-    key: &Key,
+    attempt: Span,
     payment: &Payment<'a>,
     evidence: &Evidence<'_>,
 ) -> Result<&'a Row, &'static str> {
     let began = payment.began();
-    if !began.may_be_within(evidence.incident.attempt(key)) {
-        return Err(if began.start < key.begun {
+    if !began.may_be_within(attempt) {
+        return Err(if began.start < attempt.start {
             "the payment began before this attempt"
         } else {
             "the payment began after this attempt"

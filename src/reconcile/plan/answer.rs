@@ -6,6 +6,7 @@ use oncegate_tower::message::decided::MAX_ANSWER_BODY;
 use serde::de::IgnoredAny;
 
 use super::fields;
+use crate::reconcile::text::{in_one_cell, quoted};
 
 #[derive(Debug)]
 pub(in crate::reconcile) struct Answer {
@@ -60,10 +61,10 @@ impl Answer {
     pub(in crate::reconcile) fn fill<'a>(
         &self,
         cell: impl Fn(&str) -> &'a str,
-    ) -> Result<(String, String), &'static str> {
+    ) -> Result<(String, String), String> {
         let body = self.body.fill(&cell)?;
         if body.len() > MAX_ANSWER_BODY {
-            return Err("the response would be too large");
+            return Err("the response would be too large".to_owned());
         }
         let headers = self.headers.iter().map(|header| header.fill(&cell));
         Ok((body, headers.collect::<Result<Vec<_>, _>>()?.join("\n")))
@@ -135,12 +136,16 @@ impl Template {
         })
     }
 
-    fn fill<'a>(&self, cell: impl Fn(&str) -> &'a str) -> Result<String, &'static str> {
+    fn fill<'a>(&self, cell: impl Fn(&str) -> &'a str) -> Result<String, String> {
         let mut filled = String::new();
         for piece in &self.0 {
             match piece {
                 Piece::Text(text) => filled += text,
-                Piece::Cell(column, place) => filled += &place.write(cell(column))?,
+                Piece::Cell(column, place) => {
+                    let name = || in_one_cell(&quoted(column));
+                    let explain = |wrong| format!("the cell {} for the response {wrong}", name());
+                    filled += &place.write(cell(column)).map_err(explain)?;
+                }
             }
         }
         Ok(filled)
@@ -153,19 +158,19 @@ impl Place {
     /// No cell can add a member to the body, or a line to the headers.
     fn write(self, cell: &str) -> Result<String, &'static str> {
         if cell.is_empty() || is_rounded(cell) || cell.contains(char::REPLACEMENT_CHARACTER) {
-            return Err("a cell for the response is empty, rounded or not UTF-8");
+            return Err("is empty, rounded or not UTF-8");
         }
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         match self {
             Self::JsonString => {
-                let quoted = serde_json::Value::from(cell).to_string();
+                let string = serde_json::Value::from(cell).to_string();
                 // In many spreadsheets, a semicolon begins another cell, which could be a formula.
-                Ok(quoted[1..quoted.len() - 1].replace(';', r"\u003b"))
+                Ok(string[1..string.len() - 1].replace(';', r"\u003b"))
             }
             Self::JsonNumber if cell.parse::<serde_json::Number>().is_ok() => Ok(cell.to_owned()),
-            Self::JsonNumber => Err("a cell for the response is not a JSON number"),
+            Self::JsonNumber => Err("is not a JSON number"),
             Self::Header if cell.bytes().all(is_plain) => Ok(cell.to_owned()),
-            Self::Header => Err("a cell for a header has more than letters, digits and `-._~`"),
+            Self::Header => Err("goes into a header, but has more than letters, digits and `-._~`"),
         }
     }
 }

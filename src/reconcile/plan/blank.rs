@@ -43,7 +43,7 @@ impl Blank {
         ];
         let only_shop = [(SHOP, Vec::new())];
         let exports = if exports.is_empty() { &only_shop } else { exports };
-        let has_shop = exports.iter().any(|(name, _)| *name == SHOP);
+        let shop = if exports.iter().any(|(name, _)| *name == SHOP) { " shop" } else { "" };
         for (route, references) in self.0.iter().filter(|(route, _)| is_name(route)) {
             lines.push(format!("  {route}:"));
             let reference = if references.contains(ORDER) { " order" } else { "" };
@@ -52,9 +52,7 @@ impl Blank {
             if needs_timeouts {
                 lines.push("    request_timeout: # That of its API, like 80s.".to_owned());
             }
-            if !has_shop {
-                lines.push("    shop: # The export from your own database.".to_owned());
-            }
+            lines.push(format!("    shop:{shop} # The export from your own database."));
             lines.push(ROUTE.to_owned());
             for (name, columns) in exports {
                 lines.push(format!("      {name}: # Its columns are {}.", listed(columns)));

@@ -71,6 +71,12 @@ impl Plan {
         names
     }
 
+    /// The routes that are not judged by this export.
+    pub(super) fn routes_without(&self, layout: &Layout) -> impl Iterator<Item = &str> {
+        let routes = self.routes.iter().filter(|route| !route.has_export(&layout.name));
+        routes.map(|route| &*route.name)
+    }
+
     /// The routes whose payments count as paid in this export, too. That includes its own route.
     pub(super) fn routes_like(&self, layout: &Layout) -> impl Iterator<Item = &str> {
         let is_alike = |other: &Layout| {
@@ -84,6 +90,10 @@ impl Plan {
 // === impl Route ===
 
 impl Route {
+    pub(super) fn has_export(&self, name: &str) -> bool {
+        self.exports.iter().any(|layout| layout.name == name)
+    }
+
     /// Why the file allows no release on this route, however complete its exports are.
     pub(super) fn why_no_releases(&self) -> Option<&'static str> {
         if !self.exports_cover_everything {
@@ -102,25 +112,38 @@ impl Pattern {
     /// A longer cell is a note, and has no reference.
     const MAX_CELL_BYTES: usize = 4096;
 
+    /// A reference has at most this many groups of letters and digits.
+    const MAX_WORDS: usize = 8;
+
     /// Empty if the cell has no reference, or different ones.
     pub(super) fn find<'a>(&self, cell: &'a str) -> &'a str {
-        if cell.len() > Self::MAX_CELL_BYTES {
-            return "";
-        }
-        if self.before.is_empty() {
-            return self.up_to_its_end(cell).unwrap_or_default();
-        }
-        let rests = cell.match_indices(&self.before).map(|(at, found)| &cell[at + found.len()..]);
-        let mut references = rests.filter_map(|rest| self.up_to_its_end(rest));
+        let mut references = self.starts(cell).filter_map(|rest| {
+            if self.after.is_empty() {
+                rest.split_whitespace().next()
+            } else {
+                Some(rest.split_once(&self.after)?.0.trim())
+            }
+        });
         let first = references.next().unwrap_or_default();
         if references.all(|other| other == first) { first } else { "" }
     }
 
-    fn up_to_its_end<'a>(&self, text: &'a str) -> Option<&'a str> {
-        if self.after.is_empty() {
-            text.split_whitespace().next()
-        } else {
-            Some(text.split_once(&self.after)?.0.trim())
-        }
+    /// Each text that could be the reference, wherever that ends. `Order 17-2 B` has `17`, `17-2` and `17-2 B`.
+    pub(super) fn readings<'a>(&self, cell: &'a str) -> impl Iterator<Item = &'a str> {
+        self.starts(cell).take(Self::MAX_WORDS).flat_map(|rest| {
+            let words = rest.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+            let ends = words.filter_map(|word| Some(rest.substr_range(word)?.end));
+            ends.take(Self::MAX_WORDS).map(|end| &rest[..end])
+        })
+    }
+
+    /// The rest of the cell, from each place at which a reference begins.
+    fn starts<'a>(&self, cell: &'a str) -> impl Iterator<Item = &'a str> {
+        let most = match (cell.len() > Self::MAX_CELL_BYTES, self.before.is_empty()) {
+            (true, _) => 0,
+            (false, true) => 1,
+            (false, false) => usize::MAX,
+        };
+        cell.match_indices(&self.before).take(most).map(|(at, found)| &cell[at + found.len()..])
     }
 }
