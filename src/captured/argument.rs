@@ -1,6 +1,6 @@
 //! Reads the file that an argument names. Keeps a request out of errors if it was written in its place.
 
-use std::{io, path::Path};
+use std::{fs, io, path::Path};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use oncegate_core::text;
@@ -26,17 +26,15 @@ pub(crate) fn file(option: &str, path: &Path) -> Result<Vec<u8>, String> {
 
 /// Reads a whole file. `-` is standard input.
 pub(crate) fn read(file: &Path, max_bytes: u64) -> Result<Vec<u8>, String> {
-    let too_large = || format!("{} is over {max_bytes} bytes", file.display());
-    if file.metadata().is_ok_and(|file| file.len() > max_bytes) {
-        return Err(too_large());
-    }
-    let read = if file == Path::new("-") {
-        text::read_from(io::stdin(), max_bytes)
-    } else {
-        text::read(file, max_bytes)
+    let read = match file.metadata() {
+        _ if file == Path::new("-") => text::read_from(io::stdin(), max_bytes),
+        Ok(metadata) if metadata.len() > max_bytes => Ok(None),
+        // Its buffer then never has to grow.
+        Ok(metadata) if metadata.is_file() => fs::read(file).map(Some),
+        Ok(_) | Err(_) => text::read(file, max_bytes),
     };
     read.map_err(|error| format!("could not read {}: {error}", file.display()))?
-        .ok_or_else(too_large)
+        .ok_or_else(|| format!("{} is over {max_bytes} bytes", file.display()))
 }
 
 /// Removes what can be a part of a request from an error about the command line.

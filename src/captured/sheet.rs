@@ -1,6 +1,6 @@
 //! Reads tables as spreadsheets, databases and providers save them.
 
-use std::path::Path;
+use std::{borrow::Cow, path::Path};
 
 use csv::ReaderBuilder;
 use oncegate_core::text;
@@ -11,7 +11,10 @@ pub(crate) const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 
 /// Reads a whole file, and converts it if it is UTF-16. `-` is standard input.
 pub(crate) fn read(file: &Path, max_bytes: u64) -> Result<Vec<u8>, String> {
-    Ok(text::to_utf8(&argument::read(file, max_bytes)?).into_owned())
+    let bytes = argument::read(file, max_bytes)?;
+    // A large file is not copied without need.
+    let changed = Some(text::to_utf8(&bytes)).filter(|utf8| **utf8 != *bytes).map(Cow::into_owned);
+    Ok(changed.unwrap_or(bytes))
 }
 
 /// The text of a file, with `\n` at the end of each line. `None` for a file like a workbook, which is no text.

@@ -1,6 +1,6 @@
 //! Finds the time in which each open key can have paid, and the successful keys around it.
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 
 use super::{
     MARGIN, MIN_CONTROLS, Unusable,
@@ -32,6 +32,16 @@ pub(super) struct Incident<'a> {
     success_times: Vec<Millis>,
 }
 
+/// Whether this success is the first of its order on its route that had no retries.
+fn is_witness(key: &Key, orders: &Orders<'_>) -> bool {
+    let first = orders.keys_of(key.order).iter().find(|other| {
+        (other.route, other.reference) == (key.route, key.reference)
+            && other.has_succeeded()
+            && orders.is_sole_in_step(other)
+    });
+    first.is_some_and(|first| first.place == key.place)
+}
+
 // === impl Incident ===
 
 impl<'a> Incident<'a> {
@@ -49,9 +59,8 @@ impl<'a> Incident<'a> {
         }
         let own = || own.iter().copied();
         let successes = || own().filter(|key| key.has_succeeded() && !key.reference.is_empty());
-        let mut seen = HashSet::default();
-        let is_witness = |key: &&Key| orders.is_sole_in_step(key) && seen.insert(key.reference);
-        let mut witnesses: Vec<_> = successes().filter(is_witness).collect();
+        let mut success_times = Vec::with_capacity(own().len());
+        success_times.extend(successes().filter(|key| is_witness(key, orders)).map(|it| it.since));
         let mut incident = Self {
             orders,
             open,
@@ -62,14 +71,14 @@ impl<'a> Incident<'a> {
                 .filter(|key| key.was_declined() && orders.is_sole_in_step(key))
                 .collect(),
             outage_ends: HashMap::default(),
-            success_times: witnesses.iter().map(|key| key.since).collect(),
+            success_times,
         };
         // An outage can go on after the last key that this run judges.
         incident.outage_ends = incident.find_outage_ends(own().filter(|key| key.is_open()).rev());
         let around: Periods = open.iter().map(|key| incident.surroundings(key)).collect();
         incident.controls = successes().filter(|key| around.contain(key.since)).collect();
-        witnesses.retain(|key| around.contain(key.since));
-        incident.witnesses = witnesses;
+        incident.witnesses =
+            incident.controls.iter().copied().filter(|key| is_witness(key, orders)).collect();
         if incident.controls.len() < MIN_CONTROLS {
             return Err(Unusable::TooFewControls(format!(
                 "the route has {} with this reference, and {MIN_CONTROLS} are needed as controls. \

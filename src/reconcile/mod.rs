@@ -34,7 +34,7 @@ mod window;
 use self::periods::MINUTE;
 pub(crate) use self::{
     export::Sources,
-    list::read_saved,
+    list::{List, read_saved},
     paid_twice::PaidTwice,
     periods::{Millis, read_time},
     plan::{Blank, Plan},

@@ -15,7 +15,8 @@ pub(super) struct Names {
     text: String,
     /// Where each text begins, and where the last one ends.
     bounds: Vec<usize>,
-    table: HashTable<Name>,
+    /// Each name has a part of its hash, so that the table can grow without reading the texts.
+    table: HashTable<(Name, u32)>,
     hasher: RandomState,
 }
 
@@ -27,8 +28,9 @@ pub(super) struct Groups<T> {
     bounds: Vec<u32>,
 }
 
-fn text_of<'a>(text: &'a str, bounds: &[usize], name: Name) -> &'a str {
-    &text[bounds[name.index()]..bounds[name.index() + 1]]
+/// The table uses the first and the last bits of a hash.
+fn widened(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 // === impl Name ===
@@ -55,30 +57,47 @@ impl Names {
         Self { text: String::new(), bounds: vec![0, 0], table, hasher }
     }
 
-    pub(super) fn add(&mut self, new: &str) -> Name {
-        let known = self.find(new);
-        if known != Name::OTHER {
-            return known;
-        }
-        let Self { text, bounds, table, hasher } = self;
-        let name = Name(u32::try_from(bounds.len() - 1).expect("keys and rows have a limit"));
-        text.push_str(new);
-        bounds.push(text.len());
-        let hash_of = |name: &Name| hasher.hash_one(text_of(text, bounds, *name));
-        table.insert_unique(hash_of(&name), name, hash_of);
+    /// Memory counts only once it is used, but a buffer that grows leaves its earlier copies behind.
+    pub(super) fn reserve(&mut self, texts: usize, bytes: usize) {
+        self.bounds.reserve(texts);
+        self.text.reserve(bytes);
+    }
+
+    pub(super) fn add(&mut self, text: &str) -> Name {
+        let hash = self.hash(text);
+        self.look_up(text, hash).unwrap_or_else(|| {
+            let name = self.keep(text);
+            self.table.insert_unique(widened(hash), (name, hash), |(_, hash)| widened(*hash));
+            name
+        })
+    }
+
+    /// Is faster than [`Self::add`], for a text that nobody compares by its name.
+    pub(super) fn keep(&mut self, text: &str) -> Name {
+        let name = Name(u32::try_from(self.bounds.len() - 1).expect("keys and rows have a limit"));
+        self.text.push_str(text);
+        self.bounds.push(self.text.len());
         name
     }
 
     pub(super) fn find(&self, text: &str) -> Name {
-        if text.is_empty() {
-            return Name::EMPTY;
-        }
-        let found = self.table.find(self.hasher.hash_one(text), |name| self.text(*name) == text);
-        found.copied().unwrap_or(Name::OTHER)
+        self.look_up(text, self.hash(text)).unwrap_or(Name::OTHER)
     }
 
     pub(super) fn text(&self, name: Name) -> &str {
-        text_of(&self.text, &self.bounds, name)
+        &self.text[self.bounds[name.index()]..self.bounds[name.index() + 1]]
+    }
+
+    fn hash(&self, text: &str) -> u32 {
+        u32::try_from(self.hasher.hash_one(text) >> 32).expect("it is the upper half")
+    }
+
+    fn look_up(&self, text: &str, hash: u32) -> Option<Name> {
+        if text.is_empty() {
+            return Some(Name::EMPTY);
+        }
+        let is_equal = |(name, other): &(Name, u32)| *other == hash && self.text(*name) == text;
+        self.table.find(widened(hash), is_equal).map(|(name, _)| *name)
     }
 }
 

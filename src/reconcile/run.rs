@@ -93,7 +93,8 @@ impl Run<'_> {
                 list.use_reference(&route.reference);
             }
             let (orders, name) = (Orders::new(&list), list.names.find(&route.name));
-            let own: Vec<_> = list.keys.iter().filter(|key| key.route == name).collect();
+            let mut own = Vec::from_iter(&list.keys);
+            own.retain(|key| key.route == name);
             let timeout = if own.is_empty() { 0 } else { timeout_of(route, served)? };
             let case = Case {
                 plan: self.plan,

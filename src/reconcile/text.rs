@@ -19,6 +19,9 @@ pub(super) fn folded(text: &str) -> Cow<'_, str> {
     if text.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
         return text.into();
     }
+    if text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return text.to_ascii_lowercase().into();
+    }
     let lowercase = composed(trim(text)).to_lowercase();
     lowercase.split_whitespace().collect::<Vec<_>>().join(" ").into()
 }

@@ -28,7 +28,7 @@ impl Window {
         if let Some(from) = self.from.filter(|from| *from > until) {
             return Err(format!("--from, {}, is later than --until; check the clock", utc(from)));
         }
-        match keys.iter().map(|key| key.listed).min() {
+        match keys.iter().map(Key::listed).min() {
             // An age is in whole seconds.
             Some(listed) if listed + SECOND < until => Err(format!(
                 "the list is from {}, which is before --until; list the keys again, and check \
@@ -62,13 +62,12 @@ impl Window {
     /// Describes the part of the window whose stored 5xx had expired before the list.
     pub(super) fn gap(self, own: &[&Key]) -> Option<String> {
         let shortest = |is_sample: fn(&Key) -> bool| {
-            let samples = own.iter().filter(|key| is_sample(key) && key.expires < Millis::MAX);
-            samples.map(|key| key.expires - key.since).min()
+            own.iter().filter(|key| is_sample(key)).filter_map(|key| key.retention()).min()
         };
         let retention =
             shortest(Key::has_5xx).or_else(|| shortest(|key| key.state == State::Completed));
         let oldest =
-            own.iter().map(|key| key.listed).max()? - retention.unwrap_or(DEFAULT_RETENTION);
+            own.iter().map(|key| key.listed()).max()? - retention.unwrap_or(DEFAULT_RETENTION);
         let from = self.from.filter(|from| *from < oldest)?;
         Some(format!(
             "The stored 5xx from {} to {} have expired, so no run has judged them. Find that \

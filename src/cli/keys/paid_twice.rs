@@ -31,7 +31,7 @@ pub(super) async fn run(arguments: &PaidTwice) -> Result<Output, Failed> {
     remove_file(out, source.keys.as_deref().as_slice()).map_err(Failed::Usage)?;
     let search = reconcile::PaidTwice { reference, route: route.as_deref(), file: out };
     let mut list = search.prepare();
-    source.read(|key| list.add(key)).await?;
+    source.fill(&mut list).await?;
     let listed = search.finish(list).map_err(Failed::Refused)?;
     let note = listed.warnings.iter().flat_map(|warning| ["warning: ", warning, "\n"]).collect();
     let exit = if listed.is_complete { Exit::Success } else { Exit::Incomplete };

@@ -108,7 +108,7 @@ pub(super) async fn run(arguments: &Reconcile) -> Result<Output, Failed> {
         }
         None => source.routes().await?,
     };
-    source.read(|key| list.add(key)).await?;
+    source.fill(&mut list).await?;
     Ok(output(&run.finish(list, &served).map_err(Failed::Refused)?, arguments))
 }
 

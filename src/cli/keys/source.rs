@@ -8,7 +8,7 @@ use super::{Failed, client_at, pages::Pages};
 use crate::{
     admin::types::{Key, Route, Status},
     cli::address::AdminAddress,
-    reconcile::read_saved,
+    reconcile::{List, read_saved},
 };
 
 #[derive(Args, Debug)]
@@ -23,6 +23,13 @@ pub(crate) struct Source {
 // === impl Source ===
 
 impl Source {
+    pub(super) async fn fill(&self, list: &mut List) -> Result<(), Failed> {
+        if let Some(Ok(saved)) = self.keys.as_ref().map(|file| file.metadata()) {
+            list.reserve(saved.len());
+        }
+        self.read(|key| list.add(key)).await
+    }
+
     /// Fails if any key is missing, which can be after the last call of `add`.
     pub(super) async fn read(
         &self,

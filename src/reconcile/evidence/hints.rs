@@ -17,12 +17,12 @@ pub(super) fn mismatch(incident: &Incident<'_>, export: &Export<'_>, part: &Part
     let witnesses = incident.witnesses.iter().map(|key| (list.text(key.order), key.reference));
     let references: HashMap<_, _> = witnesses.collect();
     let own_reference = |row: &Row| {
-        let cell = export.text(row.cell);
+        let cell = export.cell_of(row);
         let mut words = [cell].into_iter().chain(cell.split(|c: char| !c.is_alphanumeric()));
         words.find_map(|word| references.get(&*simplified(word)).copied())
     };
     let hint = |row: &Row, whose: &str, reference| {
-        let (cell, reference) = (quoted(export.text(row.cell)), quoted(list.text(reference)));
+        let (cell, reference) = (quoted(export.cell_of(row)), quoted(list.text(reference)));
         format!("\nLine {} has {cell}, and {whose} key has {reference}.", row.place.1)
     };
     let mut rows = part.rows.iter().map(|row| (row, own_reference(row)));

@@ -140,10 +140,15 @@ impl<'a> Evidence<'a> {
     ) {
         let mut search = strays::Search::new(self.incident);
         let open: HashSet<_> = self.incident.open.iter().map(|key| key.order).collect();
-        let mut starts = Vec::new();
+        let (mut previous, mut rises, mut falls) = (None, false, false);
         for row in &part.rows {
             let spans = clock.read(self.export.text(row.time));
-            starts.extend(spans.first().map(|span| span.start));
+            if let Some(Span { start, .. }) = spans.first()
+                && let Some(previous) = previous.replace(*start)
+            {
+                rises |= *start > previous;
+                falls |= *start < previous;
+            }
             // A refund's row can have the payment's id without its reference.
             let by_id = || self.owners.get(&row.id).copied().filter(|owner| *owner != Name::OTHER);
             let own = Some(row.order).filter(|order| wanted.contains(order)).or_else(by_id);
@@ -154,8 +159,7 @@ impl<'a> Evidence<'a> {
             search.add(row, spans, own.is_some());
         }
         self.strays.extend(search.finish(self.export, part, clock));
-        let is_in_order = starts.is_sorted() || starts.iter().rev().is_sorted();
-        if is_grouped_by_status(&part.rows) && !is_in_order {
+        if rises && falls && is_grouped_by_status(&part.rows) {
             self.sorted_by_status.push(part.table.file);
         }
     }
@@ -170,7 +174,7 @@ impl<'a> Evidence<'a> {
             others.extend(self.incident.open.iter().filter(fits).map(|key| key.order));
         }
         if let Some(pattern) = &export.layout.pattern {
-            let readings = pattern.readings(export.text(row.cell));
+            let readings = pattern.readings(export.cell_of(row));
             let named = readings.map(|reference| orders.list.names.find(&simplified(reference)));
             others.extend(named.filter(|order| !orders.keys_of(*order).is_empty()));
         }

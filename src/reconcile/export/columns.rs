@@ -8,7 +8,7 @@ use super::{
     words,
 };
 use crate::reconcile::{
-    names::Names,
+    names::{Name, Names},
     plan::Layout,
     text::{composed, folded, simplified},
 };
@@ -92,14 +92,19 @@ impl<'a> Columns<'a> {
         };
         let cell = composed(record.cell(self.reference));
         let reference = reference_in(&cell, self.layout);
+        let known = of_keys.find(reference);
         let is_refund = |at: &usize| words::is_only_a_refund(&folded(record.cell(*at)));
         Some(Row {
             place: (file, record.line),
-            reference: of_keys.find(reference),
+            reference: known,
             order: of_keys.find(&simplified(reference)),
-            cell: texts.add(&cell),
+            cell: if known != Name::OTHER && reference == cell {
+                Name::EMPTY
+            } else {
+                texts.keep(&cell)
+            },
             id: texts.add(record.cell(self.id)),
-            time: texts.add(&time),
+            time: texts.keep(&time),
             status: texts.add(&status),
             meaning,
             signs: texts.add(&self.refund_signs(record)),

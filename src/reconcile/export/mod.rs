@@ -31,6 +31,7 @@ pub(super) struct Export<'a> {
     pub(super) different_rows: usize,
     /// Those of the rows, except for references and orders.
     texts: Names,
+    of_keys: &'a Names,
 }
 
 /// One file of an export.
@@ -48,8 +49,8 @@ pub(super) struct Row {
     /// This and `order` are among the names of the keys, or else [`Name::OTHER`].
     pub(super) reference: Name,
     pub(super) order: Name,
-    /// The whole cell in which the reference is.
-    pub(super) cell: Name,
+    /// The whole cell in which the reference is. Empty if `reference` has all of it.
+    cell: Name,
     pub(super) id: Name,
     pub(super) time: Name,
     pub(super) status: Name,
@@ -83,12 +84,16 @@ impl<'a> Export<'a> {
     pub(super) fn read(
         source: &'a Source,
         layout: &'a Layout,
-        of_keys: &Names,
+        of_keys: &'a Names,
     ) -> Result<Self, String> {
         let (mut texts, mut parts, mut digests) = (Names::new(), Vec::new(), Vec::new());
         for (number, file) in (0..).zip(&source.files) {
             let table = Table::find(file, &columns::needed(layout))?;
-            let (columns, mut rows) = (Columns::new(&table.header, layout), Vec::new());
+            let (columns, (lines, bytes)) = (Columns::new(&table.header, layout), table.size());
+            let mut rows = Vec::with_capacity(lines);
+            digests.reserve(lines);
+            // Most rows add their id and their time.
+            texts.reserve(2 * lines + 1000, bytes);
             table.for_each(|record| {
                 if let Some(row) = columns.row(number, &record, of_keys, &mut texts) {
                     rows.push(row);
@@ -100,7 +105,7 @@ impl<'a> Export<'a> {
         }
         digests.sort_unstable();
         digests.dedup();
-        Ok(Self { layout, source, parts, different_rows: digests.len(), texts })
+        Ok(Self { layout, source, parts, different_rows: digests.len(), texts, of_keys })
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
@@ -112,7 +117,12 @@ impl<'a> Export<'a> {
     }
 
     pub(super) fn reference_of(&self, row: &Row) -> &str {
-        columns::reference_in(self.text(row.cell), self.layout)
+        columns::reference_in(self.cell_of(row), self.layout)
+    }
+
+    /// The whole cell in which the reference is.
+    pub(super) fn cell_of(&self, row: &Row) -> &str {
+        if row.cell.is_empty() { self.of_keys.text(row.reference) } else { self.text(row.cell) }
     }
 
     pub(super) fn refund_signs(&self, row: &Row) -> impl Iterator<Item = &str> {

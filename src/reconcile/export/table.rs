@@ -111,6 +111,11 @@ impl<'a> Table<'a> {
         Ok(Self { file, header: Rc::new(header), body: body.trim_start_matches('\u{feff}') })
     }
 
+    /// Its lines, up to the limit, and its bytes.
+    pub(super) fn size(&self) -> (usize, usize) {
+        (self.body.lines().take(MAX_LINES as usize).count(), self.body.len())
+    }
+
     /// Leaves out empty rows, and the headers that joined files repeat.
     pub(super) fn for_each(&self, mut each: impl FnMut(Record<'_>)) -> Result<(), String> {
         let (path, header) = (self.file.path.display(), &self.header);
@@ -165,7 +170,7 @@ impl Header {
         let holds_rows = |cell: &str| {
             cell.contains('\n') && cell.matches(self.delimiter).count() + 1 >= self.names.len()
         };
-        if written.contains('"')
+        if written.as_bytes().contains(&b'"')
             && (!has_whole_quotes(written, cells) || cells.iter().any(holds_rows))
         {
             return Some("a quote is not closed, or has text or a space beside it");

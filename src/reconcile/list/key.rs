@@ -40,10 +40,10 @@ pub(in crate::reconcile) struct Key {
     /// A completed key has forgotten when it began, so this equals `since`.
     pub(in crate::reconcile) begun: Millis,
     pub(in crate::reconcile) since: Millis,
-    /// [`Millis::MAX`] if it never expires.
-    pub(in crate::reconcile) expires: Millis,
-    /// When the gateway listed the key, by its own clock.
-    pub(in crate::reconcile) listed: Millis,
+    /// The seconds from `since` until it expires. [`u32::MAX`] if it never does.
+    lifetime: u32,
+    /// Its seconds in the list.
+    age: u32,
     pub(in crate::reconcile) awaits_retry: bool,
     /// Whether the gateway has its own reason to think that the payment ran, or still runs.
     pub(in crate::reconcile) may_have_run: bool,
@@ -64,6 +64,8 @@ impl Key {
         let since = time(&key.since)?;
         let begun = key.begun_at.as_deref().map_or(Ok(since), time)?;
         let age = u32::try_from(key.age_seconds).map_err(|_| "an age is too large")?;
+        let expires = key.expires_at.as_deref().map(time).transpose()?;
+        let lifetime = expires.map(|expires| (expires - since).max(0) / SECOND);
         let request = key.request.method.as_ref().zip(key.request.path.as_ref());
         let cause = key.cause.as_deref().unwrap_or_default();
         let is_quick = QUICK_CAUSES.contains(&cause) && since - begun <= QUICK && key.attempt == 1;
@@ -85,8 +87,8 @@ impl Key {
             status: key.status(),
             begun,
             since,
-            expires: key.expires_at.as_deref().map_or(Ok(Millis::MAX), time)?,
-            listed: since + Millis::from(age) * SECOND,
+            lifetime: lifetime.and_then(|it| it.try_into().ok()).unwrap_or(u32::MAX),
+            age,
             awaits_retry: key.awaits_retry_until.is_some(),
             may_have_run: key.earlier_attempt_may_have_run
                 || key.may_still_run_seconds > 0
@@ -98,6 +100,16 @@ impl Key {
 
     pub(in crate::reconcile) fn id(&self) -> String {
         hex::encode(self.id)
+    }
+
+    /// When the gateway listed the key, by its own clock.
+    pub(in crate::reconcile) fn listed(&self) -> Millis {
+        self.since + Millis::from(self.age) * SECOND
+    }
+
+    /// For how long it is kept. `None` if it never expires.
+    pub(in crate::reconcile) fn retention(&self) -> Option<Millis> {
+        (self.lifetime < u32::MAX).then(|| Millis::from(self.lifetime) * SECOND)
     }
 
     /// What the key does with its order, such as authorize or capture. A retry has the same.

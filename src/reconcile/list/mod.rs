@@ -15,6 +15,9 @@ use crate::admin::{types, verdict::words::trim};
 
 const MAX_KEYS: usize = 10_000_000;
 
+/// A key in a saved list is rarely shorter.
+const MIN_KEY_BYTES: u64 = 1000;
+
 /// The keys of all routes.
 #[derive(Debug)]
 pub(crate) struct List {
@@ -32,6 +35,15 @@ pub(crate) struct List {
 impl List {
     pub(super) fn new(references: Vec<String>) -> Self {
         Self { names: Names::new(), keys: Vec::new(), references, values: Vec::new() }
+    }
+
+    /// Makes room for the keys of a saved list of this size.
+    pub(crate) fn reserve(&mut self, bytes: u64) {
+        let keys = usize::try_from(bytes / MIN_KEY_BYTES).map_or(MAX_KEYS, |it| it.min(MAX_KEYS));
+        self.keys.reserve(keys);
+        self.values.reserve(keys * self.references.len());
+        // Most keys add their reference and their order, of a few dozen bytes.
+        self.names.reserve(2 * keys, 40 * keys);
     }
 
     pub(crate) fn add(&mut self, key: &types::Key) -> Result<(), String> {
@@ -69,12 +81,14 @@ impl List {
     /// Makes this reference the order of each key, on all routes.
     pub(super) fn use_reference(&mut self, reference: &str) {
         for at in 0..self.keys.len() {
-            let key = &self.keys[at];
-            let value = composed(self.text(self.value(key, reference))).into_owned();
+            let (key, written) = (&self.keys[at], self.value(&self.keys[at], reference));
+            let value = composed(self.text(written));
             let kind = kind_of(self.text(key.route), self.text(key.request), &value);
+            let order = simplified(&value);
+            let respelled = (value != self.text(written)).then(|| value.into_owned());
             let key = &mut self.keys[at];
-            key.reference = self.names.add(&value);
-            key.order = self.names.add(&simplified(&value));
+            key.reference = respelled.map_or(written, |value| self.names.add(&value));
+            key.order = self.names.add(&order);
             key.kind = self.names.add(&kind);
         }
     }
@@ -91,7 +105,8 @@ impl List {
 /// Is the same for `/orders/17/pay` and `/orders/18/pay`.
 fn kind_of(route: &str, request: &str, reference: &str) -> String {
     let is_digit = |c: char| c.is_ascii_digit();
-    let mut kind = format!("{route} ");
+    let mut kind = String::with_capacity(route.len() + request.len() + 2);
+    kind.extend([route, " "]);
     for part in request.split('/') {
         let is_version = part.strip_prefix('v').is_some_and(|rest| rest.chars().all(is_digit));
         let is_id = part == reference || part.contains(is_digit) && !is_version;

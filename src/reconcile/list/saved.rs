@@ -43,7 +43,12 @@ pub(crate) fn read_saved(
 ) -> Result<(), String> {
     let file = path.display();
     let source = open(path).map_err(|error| format!("could not read {file}: {error}"))?;
-    let mut reader = Reader { source, buffer: Vec::new(), place: 0, is_drained: false };
+    let mut reader = Reader {
+        source,
+        buffer: Vec::with_capacity(2 * MAX_VALUE_BYTES),
+        place: 0,
+        is_drained: false,
+    };
     let damaged = |wrong: &str| {
         format!(
             "{file} is not the unchanged output of `oncegate keys list --json`: {}. A list that \
@@ -164,7 +169,7 @@ impl Reader {
             }
             self.buffer.drain(..self.place);
             self.place = 0;
-            let mut more = self.source.by_ref().take(2 * MAX_VALUE_BYTES as u64);
+            let mut more = self.source.by_ref().take(MAX_VALUE_BYTES as u64);
             let read = more.read_to_end(&mut self.buffer).map_err(|error| error.to_string())?;
             self.is_drained = read == 0;
         }

@@ -68,7 +68,8 @@ impl<'a> Steps<'a> {
 
         // An authorization that failed for its client is never captured, so an export of captured payments
         // lacks it. Only orders that have stopped after one step can show otherwise.
-        let has_stopped = |key: &&Key| orders.is_sole_owner(key) && key.since < key.listed - MARGIN;
+        let has_stopped =
+            |key: &&Key| orders.is_sole_owner(key) && key.since < key.listed() - MARGIN;
         let stopped = || controls().chain(incident.open.iter().copied()).filter(has_stopped);
         let is_shown = |key: &&Key| {
             let events = evidence.of(key);
