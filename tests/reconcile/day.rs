@@ -87,13 +87,14 @@ pub(crate) fn route() -> Value {
 
 /// Replaces members, also in nested objects.
 pub(crate) fn change(value: &mut Value, changes: Value) {
-    match changes {
-        Value::Object(members) if value.is_object() => {
-            for (name, member) in members {
-                change(&mut value[name], member);
-            }
+    if value.is_object()
+        && let Value::Object(members) = changes
+    {
+        for (name, member) in members {
+            change(&mut value[name], member);
         }
-        other => *value = other,
+    } else {
+        *value = changes;
     }
 }
 

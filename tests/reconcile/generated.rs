@@ -146,7 +146,7 @@ impl Incident {
                 self.record(route, &reference, late, ["", "paid"]);
             }
             Fate::Respelled => {
-                self.record(route, &reference.to_lowercase().replace('-', ""), second, ["paid"; 2])
+                self.record(route, &reference.to_lowercase().replace('-', ""), second, ["paid"; 2]);
             }
             Fate::Nameless => self.record(route, "", second, ["", "paid"]),
         }

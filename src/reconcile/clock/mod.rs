@@ -5,6 +5,7 @@ mod written;
 use self::written::{DateOrder, Written};
 use super::{
     MIN_CONTROLS,
+    list::Key,
     periods::{HOUR, MINUTE, Millis, Span},
     tally::Tally,
 };
@@ -85,16 +86,13 @@ impl Clock {
 // === impl Ballot ===
 
 impl Ballot {
-    pub(super) fn new<'a>(
-        key_times: impl Iterator<Item = Millis> + Clone,
-        row_times: impl Iterator<Item = &'a str>,
-    ) -> Self {
+    pub(super) fn new<'a>(keys: &[&Key], row_times: impl Iterator<Item = &'a str>) -> Self {
         let rows: Vec<_> = row_times.filter_map(Written::read).collect();
         let mut fitting = Vec::new();
         for order in DateOrder::ALL {
             let starts = rows.iter().filter_map(|row| row.span(order, 0)).map(|span| span.start);
             let Some(first) = starts.min() else { continue };
-            for gap in key_times.clone().map(|time| first - time) {
+            for gap in keys.iter().map(|key| first - key.since) {
                 let offset = (gap + ZONE_STEP / 2).div_euclid(ZONE_STEP) * ZONE_STEP;
                 if offset.abs() <= MAX_OFFSET && (gap - offset).abs() <= MAX_GAP {
                     fitting.push((order, offset));

@@ -12,9 +12,9 @@ const MONTHS: [&str; 12] =
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum DateOrder {
-    YearFirst,
-    DayFirst,
-    MonthFirst,
+    Ymd,
+    Dmy,
+    Mdy,
 }
 
 pub(super) struct Written<'a> {
@@ -29,13 +29,13 @@ pub(super) struct Written<'a> {
 // === impl DateOrder ===
 
 impl DateOrder {
-    pub(super) const ALL: [Self; 3] = [Self::YearFirst, Self::DayFirst, Self::MonthFirst];
+    pub(super) const ALL: [Self; 3] = [Self::Ymd, Self::Dmy, Self::Mdy];
 
     fn midnight(self, [first, second, third]: [&str; 3]) -> Option<Millis> {
         let (year, month, day) = match self {
-            Self::YearFirst => (first, second, third),
-            Self::DayFirst => (third, second, first),
-            Self::MonthFirst => (third, first, second),
+            Self::Ymd => (first, second, third),
+            Self::Dmy => (third, second, first),
+            Self::Mdy => (third, first, second),
         };
         let century = if year.len() == 2 { 2000 } else { 0 };
         let is_named = |name: &str| month.get(..3).is_some_and(|it| it.eq_ignore_ascii_case(name));

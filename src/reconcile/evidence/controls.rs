@@ -39,8 +39,8 @@ pub(super) fn test_columns(
         paid.map(|row| export.text(row.time))
     };
     // A row can have the time of any step of its order.
-    let steps = |key: &Key| incident.orders.keys_of(key.order).iter();
-    let ballot = |key: &&Key| Ballot::new(steps(key).map(|step| step.since), paid(key));
+    let steps = |key: &Key| incident.orders.keys_of(key.order);
+    let ballot = |key: &&Key| Ballot::new(steps(key), paid(key));
     let clock = Clock::elect(witnesses.iter().map(ballot))?;
 
     let paid_at = |key: &Key| {
@@ -50,7 +50,7 @@ pub(super) fn test_columns(
         // A slow payment can end long after the export does, so the time of its row counts.
         fitting.map(|span| key.since.min(span.end + SKEW)).max()
     };
-    let matched_at = |key: &Key| steps(key).filter_map(|step| paid_at(step)).max();
+    let matched_at = |key: &Key| steps(key).iter().filter_map(|step| paid_at(step)).max();
     let mut matched: Vec<_> = witnesses.iter().filter_map(|key| matched_at(key)).collect();
     matched.sort_unstable();
     if matched.len() < MIN_CONTROLS {

@@ -32,7 +32,7 @@ struct Reader {
 #[derive(Default)]
 struct End {
     has_keys: bool,
-    has_next: Option<bool>,
+    is_partial: Option<bool>,
     has_unreadable: Option<bool>,
 }
 
@@ -57,8 +57,8 @@ pub(crate) fn read_saved(
         )
     };
     match reader.list(add).map_err(|wrong| damaged(&wrong))? {
-        End { has_keys: true, has_next: Some(false), has_unreadable: Some(false) } => Ok(()),
-        End { has_next: Some(true), .. } => {
+        End { has_keys: true, is_partial: Some(false), has_unreadable: Some(false) } => Ok(()),
+        End { is_partial: Some(true), .. } => {
             Err(format!("{file} is only the first page of the keys; raise --limit"))
         }
         End { has_unreadable: Some(true), .. } => {
@@ -100,7 +100,7 @@ impl Reader {
                     end.has_keys = true;
                     reader.items(b'[', b']', |reader| add(&reader.value()?))?;
                 }
-                "next" => end.has_next = Some(reader.value::<Option<String>>()?.is_some()),
+                "next" => end.is_partial = Some(reader.value::<Option<String>>()?.is_some()),
                 "unreadable" => end.has_unreadable = Some(reader.has_items()?),
                 _ => drop(reader.value::<IgnoredAny>()?),
             }

@@ -153,9 +153,9 @@ impl<'a> Results<'a> {
                 None => String::new(),
             }
         };
-        let charged = if is_certain { "yes" } else { "maybe" };
+        let answer = if is_certain { "yes" } else { "maybe" };
         let reference = as_text(list.text(key.reference));
-        let facts = [charged.to_owned(), reference, utc(key.since), error_of(key, list), key.id()];
+        let facts = [answer.to_owned(), reference, utc(key.since), error_of(key, list), key.id()];
         let details = self.exports.iter().map(detail).chain([route.name.clone()]);
         self.charged.push(facts.into_iter().chain(details).collect());
     }

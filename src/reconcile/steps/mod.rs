@@ -13,6 +13,7 @@ pub(super) use self::{earlier::EarlierSteps, sequence::Sequence};
 use super::{MARGIN, MIN_CONTROLS, evidence::Evidence, list::Key, names::Name, tally::Tally};
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Steps<'a> {
     evidence: &'a Evidence<'a>,
     last_step: LastStep<'a>,
@@ -28,7 +29,7 @@ pub(super) struct Steps<'a> {
     /// The requests that rarely follow another step. `None` if no request often does.
     first_requests: Option<HashSet<Name>>,
     /// Whether the export has orders that stopped after one step.
-    shows_first_steps: bool,
+    shows_stopped_orders: bool,
 }
 
 /// Even a first step sometimes follows another, as when a buyer pays again after a cancellation.
@@ -87,7 +88,7 @@ impl<'a> Steps<'a> {
             requests,
             kinds,
             first_requests,
-            shows_first_steps: stopped().filter(is_shown).count() > hidden,
+            shows_stopped_orders: stopped().filter(is_shown).count() > hidden,
         }
     }
 
@@ -105,7 +106,7 @@ impl<'a> Steps<'a> {
         } else if self.may_follow_a_step(key) {
             // The key of the earlier step may have expired.
             Some("it may follow another step, so its row can be older than the export")
-        } else if self.are_usual && !self.shows_first_steps {
+        } else if self.are_usual && !self.shows_stopped_orders {
             Some("the export may lack the orders that have only their first step")
         } else {
             None
