@@ -90,7 +90,9 @@ def main(folder: Path, count: int, is_steady: bool) -> None:
             if not has_failed or random.random() < 1 / 3:
                 rows.append(f"{written(second)[:19]}Z,ch_{number:024x},{order},1999,paid\n")
         file.write('\n  ],\n  "next": null,\n  "unreadable": []\n}\n')
-    (folder / "shop.csv").write_text("Created,Payment,Order,Amount,Status\n" + "".join(sorted(rows)))
+    (folder / "shop.csv").write_text(
+        "Created,Payment,Order,Amount,Status\n" + "".join(sorted(rows))
+    )
     print(len(rows))
 
 

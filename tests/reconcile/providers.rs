@@ -246,6 +246,11 @@ fn only_evidence_shows_that_a_paid_row_is_not_that_of_the_authorization() {
     is_checked(&day);
     day.set_column("paid", ["paid", "settled", "processing"]);
     is_checked(&day);
+    day.set(json!({ "shop": "copy" }));
+    day.file["routes"]["charges"]["exports"] = json!({ "copy": layout() });
+    day.run_with(&["--export=copy=export.csv"]).checks(&day.absent, "another key of its order");
+    let holds: Vec<_> = day.rows.iter().map(|row| row.clone().id("hold").clone()).collect();
+    assert_eq!(run(&day, &[("copy", &holds)]).ids("resolve"), [&day.absent]);
     day.judge_only("captures");
     is_checked(&day);
     // Abandoned carts say nothing about an authorization.
@@ -254,32 +259,32 @@ fn only_evidence_shows_that_a_paid_row_is_not_that_of_the_authorization() {
     }
     is_checked(&day);
 
-    day.stored("uncaptured", 5, 201);
-    day.row("uncaptured", 5, "authorized");
+    // A few such orders can have been cancelled.
+    for number in 0..5 {
+        is_checked(&day);
+        day.stored(&format!("uncaptured{number}"), 5, 201);
+        day.row(&format!("uncaptured{number}"), 5, "authorized");
+    }
     assert_eq!(day.run().ids("resolve"), [&day.absent]);
     day.sell("paid-without-a-capture", 5);
     is_checked(&day);
 }
 
 #[test]
-fn a_capture_counts_by_the_status_in_the_row_of_its_authorization() {
-    for (route, is_resolved) in [("captures", true), ("refunds", false)] {
-        let mut day = Day::empty();
-        day.judge_only(route);
-        for second in (-300..-290).chain(300..310).chain([0]) {
-            let (order, status) =
-                (format!("o{}", second + 1000), if second == 0 { 0 } else { 200 });
-            day.stored(&order, second - 90, 402);
-            day.sell(&order, second - 60);
-            day.ran = day.key(&order, second, status, json!({ "route": route }));
-        }
-        day.run().checks(&day.ran, "began before this attempt");
-        day.stored("uncaptured", 5, 201);
-        day.row("uncaptured", 5, "authorized");
-        assert_eq!(day.run().ids("resolve") == [&day.ran], is_resolved);
-        day.rows[20].second = -3600;
-        day.run().checks(&day.ran, "began before this attempt");
+fn a_decline_before_the_authorization_keeps_no_capture_from_being_resolved() {
+    let mut day = Day::empty();
+    day.judge_only("captures");
+    for second in (-300..-290).chain(300..310).chain([0]) {
+        let (order, status) = (format!("o{}", second + 1000), if second == 0 { 0 } else { 200 });
+        day.stored(&order, second - 90, 402);
+        day.stored(&order, second - 60, 201);
+        day.ran = day.key(&order, second, status, json!({ "route": "captures" }));
+        day.paid(&order, second);
     }
+    assert_eq!(day.run().ids("resolve"), [&day.ran]);
+    // The row of the authorization doesn't show when it got its status.
+    day.rows[20].second = -60;
+    day.run().checks(&day.ran, "began before this attempt");
 }
 
 #[test]
@@ -298,19 +303,26 @@ fn a_key_needs_a_person_if_another_route_has_its_order_under_another_name() {
 fn a_payment_that_an_export_of_refunds_names_is_no_success() {
     let (mut day, mut provider) = with_provider();
     let mut refunds = add_later_route(&mut day, "refunds", "succeeded");
-    let kept = day.lost("0300", 0);
-    day.paid("0300", 1);
+    let keys = [("0300", 0), ("INV 17", 0), ("0400", 500)];
+    let [kept, spaced, stored] = keys.map(|(order, status)| {
+        day.paid(order, 1);
+        day.stored(order, 0, status)
+    });
     provider.extend_from_slice(&day.rows[11..]);
     provider.push(Payment::new("0200", 1, "paid"));
     // Somebody has refunded both by hand, so they have no keys.
     refunds.push_mut(Payment::new("r1", 60, "succeeded")).note("For order #0100.");
     refunds.push_mut(Payment::new("r2", 60, "succeeded")).note("p0200");
+    refunds.extend(
+        ["INV 17", "0400"].map(|order| Payment::new(order, 60, "succeeded").id("r").clone()),
+    );
 
     let printed = run(&day, &[("provider", &provider), ("refunds", &refunds)]);
 
     printed
         .checks(&day.ran, "an export of refunds has")
         .checks(&day.absent, "an export of refunds has");
+    printed.checks(&spaced, "an export of refunds has").checks(&stored, "never release");
     assert_eq!(printed.ids("resolve"), [&kept]);
 }
 

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::captured::sheet;
+use foldhash::HashSet;
+
+use crate::{captured::sheet, reconcile::MIN_CONTROLS};
 
 /// Bytes of one file. It stays in memory.
 const MAX_BYTES: u64 = 1 << 30;
@@ -23,7 +25,7 @@ pub(in crate::reconcile) struct Source {
 pub(in crate::reconcile) struct File {
     pub(in crate::reconcile) path: PathBuf,
     /// `None` if it is no text.
-    pub(in crate::reconcile) text: Option<String>,
+    pub(super) text: Option<String>,
 }
 
 // === impl Sources ===
@@ -61,6 +63,20 @@ impl Sources {
 
     pub(in crate::reconcile) fn get(&self, name: &str) -> Option<&Source> {
         self.0.iter().find(|source| source.name == name)
+    }
+}
+
+// === impl Source ===
+
+impl Source {
+    /// Whether both have more lines in common than a header and a few titles.
+    pub(in crate::reconcile) fn shares_rows(&self, other: &Self) -> bool {
+        let mut own: HashSet<_> = self.lines().collect();
+        other.lines().filter(|line| own.remove(line)).nth(MIN_CONTROLS).is_some()
+    }
+
+    pub(in crate::reconcile) fn lines(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().filter_map(|file| file.text.as_ref()).flat_map(|text| text.lines())
     }
 }
 

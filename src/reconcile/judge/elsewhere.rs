@@ -2,23 +2,29 @@
 
 use foldhash::HashSet;
 
-use super::reading::{Finding, Sighting};
+use super::{
+    decision::Decision,
+    reading::{Finding, Sighting},
+};
 use crate::{
     captured::sheet::DELIMITERS,
     reconcile::{
-        export::Sources,
+        export::{Source, Sources},
         list::{Key, List},
         names::Name,
         plan::{Plan, Route},
     },
 };
 
+const SHARED: &str = "a key of another route has its order in another reference";
+const REFUNDED: &str = "paid, but an export of refunds has its reference or its payment's id";
+
 pub(super) struct Elsewhere<'a> {
     list: &'a List,
     route: &'a Route,
     /// The orders of the file's other routes that call them by another name.
     orders: HashSet<Name>,
-    /// Each word in the exports of refunds. Their columns for the refunded payment are unknown.
+    /// Each cell and word in the exports of refunds. Their columns for the refunded payment are unknown.
     refunded: HashSet<&'a str>,
 }
 
@@ -34,25 +40,43 @@ impl<'a> Elsewhere<'a> {
                 && !route.exports[0].is_of_refunds
                 && !route.has_export(&layout.name)
         });
-        let files =
-            of_refunds.filter_map(|layout| sources.get(&layout.name)).flat_map(|it| &it.files);
-        let is_gap = |c: char| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c);
-        let words = files.filter_map(|file| file.text.as_ref()).flat_map(|text| text.split(is_gap));
+        let lines =
+            of_refunds.filter_map(|layout| sources.get(&layout.name)).flat_map(Source::lines);
+        let cells = lines.flat_map(|line| line.split(DELIMITERS));
+        let words = cells.flat_map(|cell| cell.split_whitespace().chain([cell]));
         Self { list, route, orders: orders.collect(), refunded: words.map(bare).collect() }
     }
 
-    /// Why only a person can decide about this key. The sightings are in the order of the route's exports.
-    pub(super) fn doubt(&self, key: &Key, sightings: &[&Sighting]) -> Option<&'static str> {
-        if !key.order.is_empty() && self.orders.contains(&key.order) {
-            return Some("a key of another route has its order in another reference");
+    /// Leaves a key to a person if its order appears elsewhere. The sightings are in the order of the route's exports.
+    pub(super) fn review<'d>(
+        &self,
+        key: &Key,
+        sightings: &[&Sighting],
+        decision: Decision<'d>,
+    ) -> Decision<'d> {
+        let is_shared = !key.order.is_empty() && self.orders.contains(&key.order);
+        match decision {
+            // A person must not release it by that reason alone.
+            Decision::Check(why) if is_shared => Decision::Check(format!("{SHARED}. {why}")),
+            _ if is_shared => Decision::Check(SHARED.to_owned()),
+            Decision::Resolve { .. } | Decision::ProviderOnly(..)
+                if self.is_refunded(key, sightings) =>
+            {
+                Decision::Check(REFUNDED.to_owned())
+            }
+            Decision::Resolve { .. }
+            | Decision::ProviderOnly(..)
+            | Decision::Release
+            | Decision::Check(_) => decision,
         }
-        let is_refunded = self.route.exports.iter().zip(sightings).any(|(layout, sighting)| {
+    }
+
+    fn is_refunded(&self, key: &Key, sightings: &[&Sighting]) -> bool {
+        self.route.exports.iter().zip(sightings).any(|(layout, sighting)| {
             let Finding::Paid(cells) = &sighting.finding else { return false };
             let names = [self.list.text(key.reference), cells.get(&layout.id)];
             names.iter().any(|name| self.refunded.contains(bare(name)))
-        });
-        is_refunded
-            .then_some("paid, but an export of refunds has its reference or its payment's id")
+        })
     }
 }
 

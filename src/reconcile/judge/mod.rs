@@ -92,10 +92,8 @@ impl Case<'_> {
         let elsewhere = Elsewhere::new(self.orders.list, self.route, self.plan, sources);
         for (at, key) in open.into_iter().enumerate() {
             let sightings: Vec<_> = readings.iter().map(|reading| &reading.sightings[at]).collect();
-            let decision = match elsewhere.doubt(key, &sightings) {
-                Some(why) => Decision::Check(why.to_owned()),
-                None => decision::decide(key, self.orders, self.route, &sightings),
-            };
+            let decision = decision::decide(key, self.orders, self.route, &sightings);
+            let decision = elsewhere.review(key, &sightings, decision);
             add(Judged { key, decision: Some(decision), sightings: &sightings });
         }
         summary
@@ -123,7 +121,7 @@ impl Case<'_> {
                 }
                 (Some(_), Err(unusable)) => Err(unusable.clone()),
                 (Some(source), Ok(incident)) => {
-                    Reading::new(incident, &sequence, self.plan, (source, layout))
+                    Reading::new(incident, &sequence, (self.plan, sources), (source, layout))
                 }
             };
             readings.push(match reading {

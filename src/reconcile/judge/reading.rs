@@ -9,7 +9,7 @@ use crate::reconcile::{
     Unusable,
     completeness::Completeness,
     evidence::Evidence,
-    export::{Cells, Export, Source},
+    export::{Cells, Export, Source, Sources},
     incident::Incident,
     list::Key,
     plan::{Layout, Plan},
@@ -68,7 +68,7 @@ impl Reading {
     pub(super) fn new(
         incident: &Incident<'_>,
         sequence: &Sequence,
-        plan: &Plan,
+        (plan, sources): (&Plan, &Sources),
         (source, layout): (&Source, &Layout),
     ) -> Result<Self, Unusable> {
         let names = &incident.orders.list.names;
@@ -79,7 +79,7 @@ impl Reading {
         let judge = Judge {
             evidence: &evidence,
             steps: Steps::new(&evidence, sequence),
-            earlier_steps: EarlierSteps::new(&evidence, plan),
+            earlier_steps: EarlierSteps::new(&evidence, plan, sources),
             of_last_steps: Completeness::new(&evidence, |key| sequence.can_be_followed(key)),
             completeness,
             has_doubts: !doubts.is_empty(),
@@ -126,7 +126,7 @@ impl Sighting {
 
 impl<'a> Judge<'a> {
     fn verdict(&self, key: &Key) -> Verdict<'a> {
-        match verdict::of(key, self.earlier_steps.time_of_row(key), self.evidence) {
+        match verdict::of(key, self.evidence) {
             Verdict::Paid(_) if self.earlier_steps.can_explain_a_row(key) => {
                 Verdict::Unclear("paid, but another key of its order can have written that row")
             }

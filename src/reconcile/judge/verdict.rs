@@ -17,8 +17,7 @@ pub(super) enum Verdict<'a> {
     Unclear(&'static str),
 }
 
-/// Its payment must begin within `attempt`.
-pub(super) fn of<'a>(key: &Key, attempt: Span, evidence: &Evidence<'a>) -> Verdict<'a> {
+pub(super) fn of<'a>(key: &Key, evidence: &Evidence<'a>) -> Verdict<'a> {
     let events = evidence.of(key);
     if events.is_empty() {
         return Verdict::NoRow;
@@ -47,9 +46,8 @@ pub(super) fn of<'a>(key: &Key, attempt: Span, evidence: &Evidence<'a>) -> Verdi
             Verdict::Unclear("not in `paid`, but successful payments have its status, too")
         }
         _ if !has_moved_money => Verdict::Unpaid("pending, or another status"),
-        [payment] => {
-            paid_row(attempt, payment, evidence).map_or_else(Verdict::Unclear, Verdict::Paid)
-        }
+        [payment] => paid_row(evidence.incident.attempt(key), payment, evidence)
+            .map_or_else(Verdict::Unclear, Verdict::Paid),
         [..] => Verdict::Unclear("several payments, or a payment and its refund"),
     }
 }

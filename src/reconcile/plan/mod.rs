@@ -71,12 +71,6 @@ impl Plan {
         names
     }
 
-    /// The routes that are not judged by this export.
-    pub(super) fn routes_without(&self, layout: &Layout) -> impl Iterator<Item = &str> {
-        let routes = self.routes.iter().filter(|route| !route.has_export(&layout.name));
-        routes.map(|route| &*route.name)
-    }
-
     /// The routes whose payments count as paid in this export, too. That includes its own route.
     pub(super) fn routes_like(&self, layout: &Layout) -> impl Iterator<Item = &str> {
         let is_alike = |other: &Layout| {

@@ -4,11 +4,13 @@ use foldhash::HashSet;
 
 use super::is_often;
 use crate::reconcile::{
+    MIN_CONTROLS,
     evidence::Evidence,
+    export::Sources,
     list::Key,
     names::Name,
-    periods::{Millis, SKEW, Span},
-    plan::Plan,
+    periods::SKEW,
+    plan::{Plan, Route},
     tally::Tally,
 };
 
@@ -17,62 +19,62 @@ pub(in crate::reconcile) struct EarlierSteps<'a> {
     evidence: &'a Evidence<'a>,
     /// The routes for which the file reads this export in the same way.
     routes_alike: HashSet<Name>,
-    /// The routes for which the file has only other exports.
+    /// The routes whose exports have other rows than this one.
     routes_apart: HashSet<Name>,
     /// The kinds of earlier steps after which an order is often paid in the export, without a key on this route.
     paying_kinds: HashSet<Name>,
-    /// The kinds after which an order has remained unpaid in the export.
+    /// The kinds after which several orders have stopped, of which none is paid in the export.
     unpaid_kinds: HashSet<Name>,
 }
 
 // === impl EarlierSteps ===
 
 impl<'a> EarlierSteps<'a> {
-    pub(in crate::reconcile) fn new(evidence: &'a Evidence<'a>, plan: &Plan) -> Self {
-        let (orders, route) = (evidence.incident.orders, evidence.incident.open[0].route);
+    pub(in crate::reconcile) fn new(
+        evidence: &'a Evidence<'a>,
+        plan: &Plan,
+        sources: &Sources,
+    ) -> Self {
+        let (incident, export) = (evidence.incident, evidence.export);
+        let (orders, name) =
+            (incident.orders, |route: &str| incident.orders.list.names.find(route));
+        let others = incident.open.iter().flat_map(|key| orders.others(key));
+        let mut routes: HashSet<_> = others.map(|other| other.route).collect();
+        routes.remove(&incident.open[0].route);
         let is_inside = |key: &Key| {
             let mut files = evidence.matched.iter();
             files.any(|times| (times[0]..=times[times.len() - 1]).contains(&key.since))
         };
-        let on_this_route = |key: &'a Key| orders.others(key).filter(|other| other.route == route);
-        let has_stopped = |key: &&'a Key| {
-            key.route != route
+        let has_stopped = |key: &&Key| {
+            routes.contains(&key.route)
                 && key.has_succeeded()
                 && is_inside(key)
                 && orders.has_order(key)
-                && !on_this_route(key).any(Key::has_succeeded)
+                && orders.others(key).all(|other| other.route != incident.open[0].route)
         };
         let stopped: Vec<_> = orders.list.keys.iter().filter(has_stopped).collect();
         let mut unpaid: HashSet<_> = stopped.iter().map(|key| key.order).collect();
-        for row in evidence.export.rows().filter(|row| row.is_paid()) {
+        for row in export.rows().filter(|row| row.is_paid()) {
             unpaid.remove(&row.order);
         }
-        let is_unpaid = |key: &&&Key| unpaid.contains(&key.order);
-        let untried = || stopped.iter().filter(|key| on_this_route(key).next().is_none());
-        let all: Tally<_> = untried().map(|key| key.kind).collect();
-        let paid: Tally<_> = untried().filter(|key| !is_unpaid(key)).map(|key| key.kind).collect();
-        let (layout, name) = (evidence.export.layout, |route| orders.list.names.find(route));
+        let kinds = |counts: &dyn Fn(&Key) -> bool| -> Tally<_> {
+            stopped.iter().filter(|key| counts(key)).map(|key| key.kind).collect()
+        };
+        let (all, paid) = (kinds(&|_| true), kinds(&|key| !unpaid.contains(&key.order)));
+        // A further key can have cancelled the order, which then is unpaid for that reason.
+        let alone = kinds(&|key| orders.is_sole_owner(key));
+        let is_apart = |route: &&Route| {
+            let mut theirs = route.exports.iter().map(|layout| sources.get(&layout.name));
+            routes.contains(&name(&route.name))
+                && theirs.all(|other| other.is_some_and(|other| !other.shares_rows(export.source)))
+        };
         Self {
             evidence,
-            routes_alike: plan.routes_like(layout).map(name).collect(),
-            routes_apart: plan.routes_without(layout).map(name).collect(),
+            routes_alike: plan.routes_like(export.layout).map(name).collect(),
+            routes_apart: plan.routes.iter().filter(is_apart).map(|it| name(&it.name)).collect(),
+            unpaid_kinds: alone.select(|kind, count| count >= MIN_CONTROLS && paid.of(kind) == 0),
             paying_kinds: paid.select(|kind, count| is_often(count, all.of(kind))),
-            unpaid_kinds: stopped.iter().filter(is_unpaid).map(|key| key.kind).collect(),
         }
-    }
-
-    /// When the row of this key can begin. A capture often only changes the status in the row of its
-    /// authorization. That status counts if the export shows that an authorization alone doesn't have it.
-    pub(in crate::reconcile) fn time_of_row(&self, key: &Key) -> Span {
-        let (incident, layout) = (self.evidence.incident, self.evidence.export.layout);
-        let attempt = incident.attempt(key);
-        let mut others = incident.orders.others(key);
-        // One order can have several refunds, and its row doesn't show whose it is.
-        if layout.is_of_refunds || others.any(|other| !self.unpaid_kinds.contains(&other.kind)) {
-            return attempt;
-        }
-        let starts = incident.orders.others(key).map(|other| incident.call(other).start);
-        Span::new(starts.fold(attempt.start, Millis::min), attempt.end)
     }
 
     /// Whether another key of its order can be the reason for a paid row. Only evidence rules that out.
