@@ -66,18 +66,13 @@ impl Names {
     pub(super) fn add(&mut self, text: &str) -> Name {
         let hash = self.hash(text);
         self.look_up(text, hash).unwrap_or_else(|| {
-            let name = self.keep(text);
+            let name =
+                Name(u32::try_from(self.bounds.len() - 1).expect("keys and rows have a limit"));
+            self.text.push_str(text);
+            self.bounds.push(self.text.len());
             self.table.insert_unique(widened(hash), (name, hash), |(_, hash)| widened(*hash));
             name
         })
-    }
-
-    /// Is faster than [`Self::add`], for a text that nobody compares by its name.
-    pub(super) fn keep(&mut self, text: &str) -> Name {
-        let name = Name(u32::try_from(self.bounds.len() - 1).expect("keys and rows have a limit"));
-        self.text.push_str(text);
-        self.bounds.push(self.text.len());
-        name
     }
 
     pub(super) fn find(&self, text: &str) -> Name {
@@ -108,7 +103,8 @@ impl<T> Groups<T> {
     pub(super) fn new(mut items: Vec<T>, name_of: impl Fn(&T) -> Name) -> Self {
         items.retain(|item| ![Name::EMPTY, Name::OTHER].contains(&name_of(item)));
         items.sort_by_cached_key(&name_of);
-        let (mut bounds, mut count) = (Vec::new(), 0);
+        let names = items.last().map_or(0, |item| name_of(item).index() + 1);
+        let (mut bounds, mut count) = (Vec::with_capacity(names + 1), 0);
         for item in &items {
             bounds.resize(name_of(item).index() + 1, count);
             count += 1;

@@ -36,7 +36,7 @@ pub(super) fn test_columns(
     let is_present = |key: &Key| !rows.get(key.reference).is_empty();
     let paid = |key: &Key| {
         let paid = rows.get(key.reference).iter().filter(|row| row.is_paid());
-        paid.map(|row| export.text(row.time))
+        paid.map(|row| export.time_of(row))
     };
     // A row can have the time of any step of its order.
     let steps = |key: &Key| incident.orders.keys_of(key.order);

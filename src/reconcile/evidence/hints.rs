@@ -39,7 +39,7 @@ pub(super) fn mismatch(incident: &Incident<'_>, export: &Export<'_>, part: &Part
 /// Shows a row that has a key's reference, but didn't count.
 pub(super) fn example(export: &Export<'_>, row: Option<&Row>) -> String {
     row.map_or_default(|row| {
-        let (status, time) = (quoted(export.text(row.status)), quoted(export.text(row.time)));
+        let (status, time) = (quoted(export.text(row.status)), quoted(export.time_of(row)));
         format!("\nLine {} has the status {status} and the time {time}.", row.place.1)
     })
 }

@@ -39,7 +39,7 @@ pub(super) struct Evidence<'a> {
     /// What most successful payments have, such as "available" in `refund_status`.
     pub(super) harmless_signs: HashSet<&'a str>,
     /// The order of each payment's id. [`Name::OTHER`] if it has several.
-    owners: HashMap<Name, Name>,
+    owners: HashMap<&'a str, Name>,
     events: Groups<Event<'a>>,
 }
 
@@ -112,10 +112,10 @@ impl<'a> Evidence<'a> {
     }
 
     fn find_owners(&mut self, wanted: &HashSet<Name>) -> Result<(), Unusable> {
-        for row in
-            self.export.rows().filter(|row| wanted.contains(&row.order) && !row.id.is_empty())
-        {
-            let owner = self.owners.entry(row.id).or_insert(row.order);
+        let export = self.export;
+        let rows = export.rows().filter(|row| wanted.contains(&row.order));
+        for (id, row) in rows.map(|row| (export.id_of(row), row)).filter(|(id, _)| !id.is_empty()) {
+            let owner = self.owners.entry(id).or_insert(row.order);
             if *owner != row.order {
                 *owner = Name::OTHER;
             }
@@ -131,6 +131,10 @@ impl<'a> Evidence<'a> {
         Ok(())
     }
 
+    fn owner(&self, row: &Row) -> Option<Name> {
+        self.owners.get(self.export.id_of(row)).copied()
+    }
+
     fn collect(
         &mut self,
         part: &'a Part<'a>,
@@ -142,7 +146,7 @@ impl<'a> Evidence<'a> {
         let open: HashSet<_> = self.incident.open.iter().map(|key| key.order).collect();
         let (mut previous, mut rises, mut falls) = (None, false, false);
         for row in &part.rows {
-            let spans = clock.read(self.export.text(row.time));
+            let spans = clock.read(self.export.time_of(row));
             if let Some(Span { start, .. }) = spans.first()
                 && let Some(previous) = previous.replace(*start)
             {
@@ -150,7 +154,7 @@ impl<'a> Evidence<'a> {
                 falls |= *start < previous;
             }
             // A refund's row can have the payment's id without its reference.
-            let by_id = || self.owners.get(&row.id).copied().filter(|owner| *owner != Name::OTHER);
+            let by_id = || self.owner(row).filter(|owner| *owner != Name::OTHER);
             let own = Some(row.order).filter(|order| wanted.contains(order)).or_else(by_id);
             let others = self.other_orders(row, own);
             let (time, is_ambiguous) = (only(&spans), !others.is_empty());
@@ -237,7 +241,9 @@ impl<'a> Evidence<'a> {
             Some("its row may be cut off, because the export has no final newline")
         } else if event.is_ambiguous {
             Some("a row has its reference, but `pattern` can also find another there")
-        } else if event.row.id.is_empty() || self.owners.get(&event.row.id) == Some(&Name::OTHER) {
+        } else if self.export.id_of(event.row).is_empty()
+            || self.owner(event.row) == Some(Name::OTHER)
+        {
             Some("a payment has no id of its own")
         } else {
             event.time.is_none().then_some("a row's time is unreadable or ambiguous")
@@ -248,7 +254,8 @@ impl<'a> Evidence<'a> {
     pub(super) fn by_id(&self, key: &Key) -> Vec<Vec<Event<'a>>> {
         let mut groups: Vec<Vec<Event<'a>>> = Vec::new();
         for event in self.of(key) {
-            match groups.iter_mut().find(|group| group[0].row.id == event.row.id) {
+            let id = self.export.id_of(event.row);
+            match groups.iter_mut().find(|group| self.export.id_of(group[0].row) == id) {
                 Some(group) => group.push(*event),
                 None => groups.push(vec![*event]),
             }

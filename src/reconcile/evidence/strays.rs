@@ -63,8 +63,9 @@ impl<'a> Search<'a> {
         part: &Part<'_>,
         clock: &Clock,
     ) -> Vec<Stray<'a>> {
-        let payment_of = |row: &Row| (row.id, export.reference_of(row));
-        let unpaid = self.found.iter().filter(|it| !it.row.id.is_empty() && !it.row.is_paid());
+        let payment_of = |row: &Row| (export.id_of(row), export.reference_of(row));
+        let unpaid =
+            self.found.iter().filter(|it| !export.id_of(it.row).is_empty() && !it.row.is_paid());
         let mut payments: HashMap<_, _> =
             unpaid.map(|it| (payment_of(it.row), Vec::new())).collect();
         if payments.is_empty() {
@@ -72,7 +73,7 @@ impl<'a> Search<'a> {
         }
         for row in &part.rows {
             if let Some(events) = payments.get_mut(&payment_of(row)) {
-                let time = only(&clock.read(export.text(row.time)));
+                let time = only(&clock.read(export.time_of(row)));
                 events.push(Event { order: Name::EMPTY, row, time, is_ambiguous: false });
             }
         }

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 
 use super::{
     Meaning, Row,
+    excerpts::Excerpts,
     table::{Header, Record},
     words,
 };
 use crate::reconcile::{
-    names::{Name, Names},
+    names::Names,
     plan::Layout,
     text::{composed, folded, simplified},
 };
@@ -17,6 +18,8 @@ use crate::reconcile::{
 pub(super) struct Columns<'a> {
     header: &'a Header,
     layout: &'a Layout,
+    /// The references and the orders of all keys.
+    of_keys: &'a Names,
     reference: usize,
     id: usize,
     status: usize,
@@ -42,7 +45,7 @@ pub(super) fn reference_in<'a>(cell: &'a str, layout: &Layout) -> &'a str {
 // === impl Columns ===
 
 impl<'a> Columns<'a> {
-    pub(super) fn new(header: &'a Header, layout: &'a Layout) -> Self {
+    pub(super) fn new(header: &'a Header, layout: &'a Layout, of_keys: &'a Names) -> Self {
         let place = |name: &String| header.place(name).expect("the header has each needed column");
         let (all, status) = (0..header.names.len(), place(&layout.status));
         let (refunds, others): (Vec<_>, Vec<_>) =
@@ -52,6 +55,7 @@ impl<'a> Columns<'a> {
         Self {
             header,
             layout,
+            of_keys,
             reference: place(&layout.reference),
             id: place(&layout.id),
             status,
@@ -71,8 +75,8 @@ impl<'a> Columns<'a> {
         &self,
         file: u32,
         record: &Record<'_>,
-        of_keys: &Names,
-        texts: &mut Names,
+        names: &mut Names,
+        excerpts: &mut Excerpts<'_>,
     ) -> Option<Row> {
         let status = folded(record.cell(self.status));
         let time: Cow<'_, str> = match &self.time[..] {
@@ -92,22 +96,17 @@ impl<'a> Columns<'a> {
         };
         let cell = composed(record.cell(self.reference));
         let reference = reference_in(&cell, self.layout);
-        let known = of_keys.find(reference);
         let is_refund = |at: &usize| words::is_only_a_refund(&folded(record.cell(*at)));
         Some(Row {
             place: (file, record.line),
-            reference: known,
-            order: of_keys.find(&simplified(reference)),
-            cell: if known != Name::OTHER && reference == cell {
-                Name::EMPTY
-            } else {
-                texts.keep(&cell)
-            },
-            id: texts.add(record.cell(self.id)),
-            time: texts.keep(&time),
-            status: texts.add(&status),
+            reference: self.of_keys.find(reference),
+            order: self.of_keys.find(&simplified(reference)),
+            cell: excerpts.keep(&cell, record.written),
+            id: excerpts.keep(record.cell(self.id), record.written),
+            time: excerpts.keep(&time, record.written),
+            status: names.add(&status),
             meaning,
-            signs: texts.add(&self.refund_signs(record)),
+            signs: names.add(&self.refund_signs(record)),
             is_refund: !self.layout.is_of_refunds && self.kinds.iter().any(is_refund),
             may_be_cut: record.cut_place.is_some_and(|place| place <= self.last),
         })

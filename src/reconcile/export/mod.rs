@@ -1,6 +1,7 @@
 //! Reads the rows of an export by the columns that a route names for it.
 
 mod columns;
+mod excerpts;
 mod sources;
 mod table;
 mod words;
@@ -11,7 +12,11 @@ use csv::StringRecord;
 use foldhash::{HashMap, HashSet, quality::FixedState};
 
 pub(crate) use self::sources::Sources;
-use self::{columns::Columns, table::Table};
+use self::{
+    columns::Columns,
+    excerpts::{Excerpt, Excerpts},
+    table::Table,
+};
 pub(super) use self::{
     sources::{File, Source},
     table::{Header, columns},
@@ -29,9 +34,8 @@ pub(super) struct Export<'a> {
     pub(super) parts: Vec<Part<'a>>,
     /// A row that two pages repeat must not make up for one that both lack.
     pub(super) different_rows: usize,
-    /// Those of the rows, except for references and orders.
-    texts: Names,
-    of_keys: &'a Names,
+    /// The statuses of the rows, and their signs of refunds.
+    words: Names,
 }
 
 /// One file of an export.
@@ -40,6 +44,7 @@ pub(super) struct Part<'a> {
     pub(super) table: Table<'a>,
     pub(super) rows: Vec<Row>,
     pub(super) refund_columns: Vec<String>,
+    excerpts: Excerpts<'a>,
 }
 
 #[derive(Debug)]
@@ -49,10 +54,10 @@ pub(super) struct Row {
     /// This and `order` are among the names of the keys, or else [`Name::OTHER`].
     pub(super) reference: Name,
     pub(super) order: Name,
-    /// The whole cell in which the reference is. Empty if `reference` has all of it.
-    cell: Name,
-    pub(super) id: Name,
-    pub(super) time: Name,
+    /// The whole cell in which the reference is.
+    cell: Excerpt,
+    id: Excerpt,
+    time: Excerpt,
     pub(super) status: Name,
     pub(super) meaning: Meaning,
     /// The column and the text of each cell that may show a refund, one on each line.
@@ -84,45 +89,60 @@ impl<'a> Export<'a> {
     pub(super) fn read(
         source: &'a Source,
         layout: &'a Layout,
-        of_keys: &'a Names,
+        of_keys: &Names,
     ) -> Result<Self, String> {
-        let (mut texts, mut parts, mut digests) = (Names::new(), Vec::new(), Vec::new());
+        let (mut words, mut parts, mut digests) = (Names::new(), Vec::new(), Vec::new());
         for (number, file) in (0..).zip(&source.files) {
             let table = Table::find(file, &columns::needed(layout))?;
-            let (columns, (lines, bytes)) = (Columns::new(&table.header, layout), table.size());
-            let mut rows = Vec::with_capacity(lines);
-            digests.reserve(lines);
-            // Most rows add their id and their time.
-            texts.reserve(2 * lines + 1000, bytes);
+            let columns = Columns::new(&table.header, layout, of_keys);
+            let (mut rows, mut excerpts) =
+                (Vec::with_capacity(table.lines()), Excerpts::new(table.body));
+            digests.reserve(rows.capacity());
             table.for_each(|record| {
-                if let Some(row) = columns.row(number, &record, of_keys, &mut texts) {
+                if let Some(row) = columns.row(number, &record, &mut words, &mut excerpts) {
                     rows.push(row);
                     digests.push(digest(record.cells));
                 }
             })?;
+            if excerpts.is_too_large() {
+                return Err(format!("{} has over 4 GiB as text", file.path.display()));
+            }
             let refund_columns = columns.of_refunds();
-            parts.push(Part { table, rows, refund_columns });
+            parts.push(Part { table, rows, refund_columns, excerpts });
         }
         digests.sort_unstable();
         digests.dedup();
-        Ok(Self { layout, source, parts, different_rows: digests.len(), texts, of_keys })
+        Ok(Self { layout, source, parts, different_rows: digests.len(), words })
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
         self.parts.iter().flat_map(|part| &part.rows)
     }
 
+    /// The text of a status.
     pub(super) fn text(&self, name: Name) -> &str {
-        self.texts.text(name)
+        self.words.text(name)
     }
 
-    pub(super) fn reference_of(&self, row: &Row) -> &str {
-        columns::reference_in(self.cell_of(row), self.layout)
+    fn excerpt(&self, row: &Row, excerpt: Excerpt) -> &str {
+        self.parts[row.place.0 as usize].excerpts.get(excerpt)
+    }
+
+    pub(super) fn id_of(&self, row: &Row) -> &str {
+        self.excerpt(row, row.id)
+    }
+
+    pub(super) fn time_of(&self, row: &Row) -> &str {
+        self.excerpt(row, row.time)
     }
 
     /// The whole cell in which the reference is.
     pub(super) fn cell_of(&self, row: &Row) -> &str {
-        if row.cell.is_empty() { self.of_keys.text(row.reference) } else { self.text(row.cell) }
+        self.excerpt(row, row.cell)
+    }
+
+    pub(super) fn reference_of(&self, row: &Row) -> &str {
+        columns::reference_in(self.cell_of(row), self.layout)
     }
 
     pub(super) fn refund_signs(&self, row: &Row) -> impl Iterator<Item = &str> {

@@ -21,7 +21,7 @@ pub(in crate::reconcile) struct Table<'a> {
     pub(in crate::reconcile) file: &'a File,
     pub(super) header: Rc<Header>,
     /// The text below the header.
-    body: &'a str,
+    pub(super) body: &'a str,
 }
 
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub(in crate::reconcile) struct Header {
 
 pub(super) struct Record<'a> {
     pub(super) line: u32,
+    pub(super) written: &'a str,
     pub(super) cells: &'a StringRecord,
     /// The column in which the file ends, if it has no final newline.
     pub(super) cut_place: Option<usize>,
@@ -111,9 +112,9 @@ impl<'a> Table<'a> {
         Ok(Self { file, header: Rc::new(header), body: body.trim_start_matches('\u{feff}') })
     }
 
-    /// Its lines, up to the limit, and its bytes.
-    pub(super) fn size(&self) -> (usize, usize) {
-        (self.body.lines().take(MAX_LINES as usize).count(), self.body.len())
+    /// Counts them up to the limit.
+    pub(super) fn lines(&self) -> usize {
+        self.body.lines().take(MAX_LINES as usize).count()
     }
 
     /// Leaves out empty rows, and the headers that joined files repeat.
@@ -139,7 +140,7 @@ impl<'a> Table<'a> {
             }
             if !cells.iter().all(|cell| trim(cell).is_empty()) && !header.is_repeated_in(&cells) {
                 let cut_place = (!written.ends_with('\n')).then(|| cells.len() - 1);
-                each(Record { line, cells: &cells, cut_place });
+                each(Record { line, written, cells: &cells, cut_place });
             }
         }
     }

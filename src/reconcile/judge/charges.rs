@@ -52,7 +52,7 @@ pub(super) fn of(key: &Key, evidence: &Evidence<'_>) -> Option<Charge> {
 pub(super) fn shown(events: &[Event<'_>], evidence: &Evidence<'_>) -> String {
     let (export, mut rows) = (evidence.export, Vec::new());
     for Event { row, .. } in events {
-        let text = format!("{} ({})", export.text(row.id), export.text(row.status));
+        let text = format!("{} ({})", export.id_of(row), export.text(row.status));
         if rows.len() < MAX_SHOWN && !rows.contains(&text) {
             rows.push(text);
         }
