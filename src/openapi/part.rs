@@ -14,7 +14,6 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visit
 /// The depth is that of the JSON parser.
 const YAML_LIMITS: tree::Limits = tree::Limits { depth: 128, copied: 64 << 20, is_lenient: true };
 
-/// The YAML parser needs up to 600 bytes for each.
 const MAX_YAML_VALUES: usize = 2_000_000;
 
 const LENIENT: &str = "; if a more lenient tool reads the file, let it convert the file to JSON";
@@ -42,14 +41,6 @@ enum Place {
     Names,
     /// Sample data, which declares nothing.
     Example,
-}
-
-/// Estimates the values in a line before the parser takes memory for them. A pair in brackets costs most.
-fn yaml_values(line: &str) -> usize {
-    let items = line.matches([',', '[', '{']).count();
-    let pairs = if items > 0 { 2 * line.matches(':').count().min(items + 1) } else { 0 };
-    let nested = line.matches("- ").count() + line.matches("? ").count();
-    usize::from(!line.is_empty()) + items + pairs + nested
 }
 
 /// Writes `1e99` over each number that the JSON parser would refuse as too large. .NET has such a `maximum`.
@@ -107,7 +98,7 @@ impl Part {
                 },
             );
         }
-        if text.split(['\n', '\r']).map(yaml_values).sum::<usize>() > MAX_YAML_VALUES {
+        if tree::estimate_values(text) > MAX_YAML_VALUES {
             return Err(format!(
                 "1:1: has over {MAX_YAML_VALUES} values in YAML; convert it to JSON, or remove its \
                  examples"
@@ -144,20 +135,35 @@ impl Part {
                     let value = Self::from_yaml(it.value, place.below(&it.key))?;
                     Ok((it.key.into(), value))
                 });
-                Self::object(members.collect::<Result<_, Broken>>()?, place).map_err(|wrong| {
-                    Broken { cause: Cause::Other, span, wrong, right: "join both, or remove one" }
-                })
+                Self::object(members.collect::<Result<_, Broken>>()?, place)
+                    .map_err(|(wrong, right)| Broken { cause: Cause::Other, span, wrong, right })
             }
         }
     }
 
     /// Refuses a name with two values, because the one that loses could declare a key.
-    fn object(mut members: Vec<Member>, place: Place) -> Result<Self, String> {
+    /// The error says what is wrong, and what to do.
+    fn object(mut members: Vec<Member>, place: Place) -> Result<Self, (String, &'static str)> {
+        // With a control character, a key's name would pass for that of any other header.
+        let mut names =
+            members.iter().filter(|_| place != Place::Example).flat_map(|(key, value)| {
+                let named =
+                    if let ("name", Self::Text(name)) = (&**key, value) { name } else { "" };
+                key.chars().chain(named.chars())
+            });
+        if let Some(control) = names.find(|c| c.is_control() && !c.is_whitespace()) {
+            let number = u32::from(control);
+            let wrong = format!("a path or a name here has the control character U+{number:04X}");
+            return Err((wrong, "remove it"));
+        }
         members.sort_by(|one, other| one.0.cmp(&other.0));
         members
             .dedup_by(|one, other| one.0 == other.0 && (place == Place::Example || one == other));
         match members.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            Some(pair) => Err(format!("this object has {} twice", cite(&pair[0].0))),
+            Some(pair) => Err((
+                format!("this object has {} twice", cite(&pair[0].0)),
+                "join both, or remove one",
+            )),
             None => Ok(Self::Object(members.into())),
         }
     }
@@ -275,6 +281,6 @@ impl<'de> Visitor<'de> for Place {
             }
             members.push((name, value));
         }
-        Part::object(members, self).map_err(de::Error::custom)
+        Part::object(members, self).map_err(|(wrong, _)| de::Error::custom(wrong))
     }
 }

@@ -216,6 +216,31 @@ fn a_file_that_cannot_be_read_is_an_error() {
 }
 
 #[test]
+fn a_control_character_is_named_with_its_place() {
+    for (text, said) in [
+        (
+            MINIMAL.replace("admin:", "\u{1b}[1madmin:"),
+            "x.yaml:2:1: file: U+001B, the start of a terminal's colour code",
+        ),
+        (MINIMAL.replace("routes:", "\u{c}\nroutes:"), "x.yaml:6:1: file: U+000C, a form feed"),
+        (
+            MINIMAL.replace("charges\n", "char\u{8}ges\n"),
+            "x.yaml:7:15: file: U+0008, a control character",
+        ),
+        (
+            MINIMAL.replace("'127.0.0.1:8080'", "'127.0.0.1:8080\u{7f}'"),
+            "x.yaml:1:35: file: U+007F",
+        ),
+    ] {
+        let Report { passes, messages, .. } = check_text(&text);
+        assert!(
+            !passes && messages.starts_with(said) && !messages.contains('\u{1b}'),
+            "{messages}"
+        );
+    }
+}
+
+#[test]
 fn an_endless_file_is_refused() {
     let Report { passes, messages, .. } = check(&folder(), "/dev/zero");
     assert!(!passes && messages.contains("is over the limit of 16 MiB"), "{messages}");

@@ -20,6 +20,9 @@ use super::{
 /// Who writes `methods: all` or `scope: off` doesn't mean a method or a header of that name.
 const SWITCHES: [&str; 9] = ["all", "any", "none", "true", "false", "yes", "no", "on", "off"];
 
+/// Of a section whose names the user chooses, such as headers.
+const MAX_PAIRS: usize = 1000;
+
 #[derive(Clone, Copy)]
 pub struct Checker<'a> {
     pub diagnostics: &'a Diagnostics<'a>,
@@ -46,6 +49,11 @@ fn rules_out(entry: &Entry, field: &Field) -> bool {
 impl Checker<'_> {
     /// Checks `node`, the value of the field `path`. Errors about the whole value point at `span`.
     pub fn check(self, node: &mut Node, span: Span, path: &str, shape: &Shape) {
+        // Nobody would see its errors, and the defaults of many wrong sections can fill the memory.
+        if self.diagnostics.has_too_many() {
+            node.kind = Kind::Invalid;
+            return;
+        }
         if let Shape::NotBuilt(what) = shape {
             let wrong = format!("{what} is not supported yet");
             return self.reject(node, At { span, path }, &wrong, "leave this field out");
@@ -69,6 +77,10 @@ impl Checker<'_> {
             }
             (Kind::Mapping(entries), Shape::Statuses(words)) => {
                 self.named(entries, path, &Shape::OneOf(words));
+            }
+            (Kind::Mapping(entries), Shape::Map(..)) if entries.len() > MAX_PAIRS => {
+                let wrong = format!("has {} entries, and the limit is {MAX_PAIRS}", entries.len());
+                self.reject(node, At { span, path }, &wrong, "write fewer");
             }
             (Kind::Mapping(entries), Shape::Map(_, value)) => self.named(entries, path, value),
             (Kind::Sequence(items), Shape::Filled(_)) if items.is_empty() => {

@@ -197,6 +197,11 @@ impl<'a> Diagnostics<'a> {
         }
     }
 
+    /// Whether an error was left out.
+    pub(super) fn has_too_many(&self) -> bool {
+        self.more.get().is_some()
+    }
+
     /// The errors in the order of the file. If there were too many, the last one says so.
     pub fn into_errors(self) -> Vec<ConfigError> {
         let mut errors = self.errors.into_inner();

@@ -58,6 +58,16 @@ impl MatchIndex {
         sorted(found.filter(|&index| self.at(index).covers_host_and_methods(other)))
     }
 
+    /// Whether this route covers `path` with a path of its own that has no placeholder.
+    pub fn names(&self, route: usize, path: &PathPattern) -> bool {
+        let mut is_named = false;
+        self.all.matching(&path.example(), &mut |(index, at)| {
+            let own = &self.at(index).paths[at];
+            is_named |= index == route && !own.has_placeholder() && own.covers(path);
+        });
+        is_named
+    }
+
     /// The routes that match some request that `other` matches.
     pub fn overlapping(&self, other: &Matcher) -> Vec<usize> {
         sorted(

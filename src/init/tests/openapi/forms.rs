@@ -26,6 +26,23 @@ fn the_encoding_of_a_file_makes_no_difference() {
 }
 
 #[test]
+fn a_control_character_is_an_error_only_in_a_path_or_a_name() {
+    let file = |text: &str, path: &str, name: &str| {
+        let operation = KEYED.replace("Idempotency-Key", name);
+        format!(
+            "openapi: 3.0.0\ninfo:\n  title: {text}\npaths: {{ {path}: {{ post: {operation} }} }}"
+        )
+    };
+    for text in ["a\u{80}b", "\"a\u{1b}[0m\"", "'\u{7f}'", "|\n    a\u{c}\u{ffff}", "a # \u{8}"] {
+        assert_eq!(route(&read(&file(text, "/pay", "Idempotency-Key")), "POST /pay"), BY_HEADER);
+    }
+    for (path, name) in [("/p\u{1b}ay", "Idempotency-Key"), ("/pay", "Idempotency-\u{1b}Key")] {
+        let error = read_with(&file("a", path, name), Options::default()).unwrap_err();
+        assert!(error.contains("U+001B") && !error.contains('\u{1b}'), "{error}");
+    }
+}
+
+#[test]
 fn examples_and_texts_can_be_untidy() {
     let paths = format!("paths: {{ /pay: {{ post: {KEYED} }} }}");
     for untidy in [

@@ -5,6 +5,7 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, StrInput};
 use super::{
     Broken, Cause, Entry, Kind, Limits, Node, Scalar,
     anchors::{Anchors, merge},
+    controls,
     spaces::unusual_space,
 };
 use crate::settings::source::{Place, Span};
@@ -60,8 +61,9 @@ impl<'input> Builder<'input> {
             Some(Ok((event, span))) => Ok((event, (&span.start, &span.end).into())),
             Some(Err(error)) => {
                 let line = error.marker().line();
-                let stray =
-                    unusual_space(self.text, line).or_else(|| stray_character(self.text, line));
+                let stray = controls::in_line(self.text, line)
+                    .or_else(|| unusual_space(self.text, line))
+                    .or_else(|| stray_character(self.text, line));
                 Err(stray.unwrap_or_else(|| error.into()))
             }
             None => Ok((Event::StreamEnd, Span::at(Place { line: 1, column: 1 }))),
@@ -87,6 +89,8 @@ impl<'input> Builder<'input> {
             Event::Scalar(value, style, anchor, _) => {
                 let is_plain = style == ScalarStyle::Plain;
                 let written = value.into_owned();
+                let written =
+                    if self.limits.is_lenient { controls::restored(written) } else { written };
                 let scalar = Scalar { value: written.clone(), written, is_plain };
                 (Node { span, kind: Kind::Scalar(scalar) }, anchor)
             }

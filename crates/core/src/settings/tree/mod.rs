@@ -2,6 +2,7 @@
 
 mod anchors;
 mod builder;
+mod controls;
 mod escapes;
 mod spaces;
 
@@ -53,12 +54,16 @@ pub struct Limits {
     pub depth: usize,
     /// Bytes that anchors and aliases may copy in all.
     pub copied: usize,
-    /// Ignores tags, and reads a template like `{{id}}` as text. Otherwise both are errors.
+    /// Ignores tags, and reads control characters and a template like `{{id}}` as text. Otherwise they are errors.
     pub is_lenient: bool,
 }
 
 /// Enough for the most protected routes, each with 40 shared values.
 const CONFIGURATION: Limits = Limits { depth: 32, copied: 32 << 20, is_lenient: false };
+
+/// Of a configuration, which a serving gateway reads at each reload. The most protected routes, as `init` writes them,
+/// count as 790,000.
+const MAX_VALUES: usize = 1_000_000;
 
 /// Why a text is not a tree. Only the first error is reported, because the parser can't recover.
 #[derive(Debug, PartialEq, Eq)]
@@ -83,6 +88,7 @@ pub enum Cause {
 
 /// Reads the one document of `text`, with aliases and merge keys expanded.
 pub fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
+    let text = &*if limits.is_lenient { controls::disguised(text) } else { text.into() };
     Builder::new(text, limits).document().or_else(|broken| {
         // Outside double quotes, an escape is plain text. So only a file that needs it is changed.
         if broken.cause == Cause::UnicodeEscape {
@@ -95,7 +101,27 @@ pub fn read(text: &str, limits: Limits) -> Result<Node, Broken> {
 
 /// Reads a configuration.
 pub fn parse(text: &str) -> Result<Node, Broken> {
+    if estimate_values(text) > MAX_VALUES {
+        return Err(Broken {
+            cause: Cause::Other,
+            span: Span::at(Place { line: 1, column: 1 }),
+            wrong: format!("has over {MAX_VALUES} lines and values"),
+            right: "remove comments, join routes under a common `path_prefix`, or split the gateway",
+        });
+    }
     read(text, CONFIGURATION)
+}
+
+/// Estimates the values in a text before the parser takes memory for them, which is up to 600 bytes for each.
+pub fn estimate_values(text: &str) -> usize {
+    let of_line = |line: &str| {
+        let items = line.matches([',', '[', '{']).count();
+        // A pair in brackets costs most.
+        let pairs = if items > 0 { 2 * line.matches(':').count().min(items + 1) } else { 0 };
+        let nested = line.matches("- ").count() + line.matches("? ").count();
+        usize::from(!line.is_empty()) + items + pairs + nested
+    };
+    text.split(['\n', '\r']).map(of_line).sum()
 }
 
 // === impl Limits ===

@@ -2,7 +2,7 @@
 
 use super::{find, name::Name};
 use crate::settings::{
-    Warning, meant, quote,
+    MAX_DIAGNOSTICS, Warning, meant, quote,
     source::{Source, Span},
     tree::{Kind, Node},
 };
@@ -54,7 +54,7 @@ impl<'a> Allowed<'a> {
         let is_unused =
             |item: &Item<'_>| !item.is_used && item.value != Name::ZooKeeperVersion.as_str();
         let unused = self.0.iter().enumerate().filter(|(_, item)| is_unused(item));
-        let warnings = unused.map(|(index, item)| {
+        let warnings = unused.take(MAX_DIAGNOSTICS).map(|(index, item)| {
             let shown = quote(item.written);
             let name = item.value.split_once('/').map_or(item.value, |(name, _subject)| name);
             let is_replaced = |other: &Item<'_>| {

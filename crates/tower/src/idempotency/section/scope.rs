@@ -36,6 +36,9 @@ const UNSTABLE_CLAIMS: &[&str] = &[
     "x-request-id",
 ];
 
+/// A request has at most as many header lines.
+const MAX_PARTS: usize = 100;
+
 /// In bytes.
 const MAX_CLAIM_NAME: usize = 256;
 
@@ -68,6 +71,10 @@ pub(crate) fn read_previous(facts: &Facts<'_>) -> Option<CallerRule> {
 }
 
 fn read_list(scope: &Value<'_>, facts: &Facts<'_>, anonymous: Option<bool>) -> Option<CallerRule> {
+    if scope.items().len() > MAX_PARTS {
+        scope.error(&format!("has over {MAX_PARTS} parts"), "name only what identifies the caller");
+        return None;
+    }
     // Without their prefixes, so that a part can't be both optional and needed.
     let identities = scope.each(|part| read_part(part, facts))?;
     let parts = identities.into_iter().zip(scope.items()).map(|(identity, part)| {
