@@ -9,7 +9,7 @@ use oncegate_testing::{
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-const TOKEN: &str = "operator-token";
+pub(crate) const TOKEN: &str = "operator-token";
 
 /// The exit code and the output of a command.
 pub(crate) struct CommandOutput {

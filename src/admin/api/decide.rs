@@ -233,6 +233,7 @@ fn response(
     lines: Vec<(String, String)>,
     body: Bytes,
 ) -> Result<StoredResponse, Problem> {
+    decided::check_lines("headers", lines.len()).map_err(Problem::bad_request)?;
     let mut headers = HeaderMap::new();
     for (name, value) in lines {
         let parsed = (name.parse::<HeaderName>(), header_value(&value));

@@ -13,6 +13,7 @@ use oncegate_core::{
     telemetry::{Act, Noted, noted},
 };
 use oncegate_ledger::{DecideError, Entry, KeyState, Query};
+use oncegate_tower::message::decided::check_lines;
 use tokio::task::spawn_blocking;
 
 use super::{
@@ -256,11 +257,14 @@ fn parse(query: &str) -> Result<(Query, bool), Problem> {
 
 /// Errors never contain a value, which can be a credential.
 fn add_caller(key: &mut KeyName, scope: BTreeMap<String, HeaderLines>) -> Result<(), Problem> {
+    let mut count = 0;
     for (name, lines) in scope {
         let lines = match lines {
             HeaderLines::One(line) => vec![line],
             HeaderLines::Several(lines) => lines,
         };
+        count += lines.len();
+        check_lines("scope", count).map_err(Problem::bad_request)?;
         if let Some(kind) = CertificateName::parse(&name) {
             for line in lines {
                 key.certificate.add(kind, &line);

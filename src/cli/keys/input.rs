@@ -7,6 +7,7 @@ use oncegate_core::{
     domain::{CertificateName, ClaimValues, Cookie, Timestamp},
     text,
 };
+use oncegate_tower::message::decided::check_lines;
 
 use super::{Failed, arguments::header, usage};
 use crate::{
@@ -61,6 +62,7 @@ pub(super) fn add_caller(key: &mut KeyName, file: &Path) -> Result<(), Failed> {
             .map_err(|wrong| usage(&format!("{}, line {number}: {wrong}", file.display())))?;
         value.set_sensitive(true);
         key.scope.append(name, value);
+        check_lines(&file.display().to_string(), key.scope.len()).map_err(Failed::Usage)?;
     }
     Ok(())
 }

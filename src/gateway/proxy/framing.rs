@@ -11,7 +11,7 @@ use oncegate_tower::message::headers::{has_any, host_from_target};
 use super::body::RequestBody;
 
 /// The most header lines of an answer.
-const MAX_ANSWER_LINES: usize = 256;
+const MAX_ANSWER_LINES: usize = oncegate_tower::message::decided::MAX_HEADER_LINES;
 
 /// How a connection reads the heads of responses.
 #[derive(Clone, Copy, Debug)]

@@ -66,7 +66,9 @@ pub(super) fn reason(response: &StoredResponse) -> Option<Raw<'_>> {
 }
 
 pub(super) fn read(lines: Lines<'_>) -> Result<(HeaderMap, Notes), DecodeError> {
-    let (mut headers, mut notes) = (HeaderMap::with_capacity(lines.len()), Notes::default());
+    // An operator can have stored more lines of one name than a map has room for names.
+    let mut headers = HeaderMap::try_with_capacity(lines.len()).unwrap_or_default();
+    let mut notes = Notes::default();
     for Line(name, value) in lines {
         let value = HeaderValue::from_bytes(value.0)
             .map_err(|_invalid| DecodeError::Corrupt("a header value"))?;
@@ -74,7 +76,7 @@ pub(super) fn read(lines: Lines<'_>) -> Result<(HeaderMap, Notes), DecodeError> 
         if let Some(note) = Note::of(name.as_str()) {
             notes.push(note.read(name, value, headers.len()));
         } else {
-            headers.append(name, value);
+            headers.try_append(name, value).map_err(|_full| DecodeError::Corrupt("its headers"))?;
         }
     }
     Ok((headers, notes))

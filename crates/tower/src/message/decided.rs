@@ -10,6 +10,9 @@ use super::headers::storable;
 /// Bytes of an answer's body: what every ledger can store.
 pub const MAX_ANSWER_BODY: usize = 512 * 1024;
 
+/// Lines of a response's head, as the proxy reads it.
+pub const MAX_HEADER_LINES: usize = 256;
+
 /// Bytes of `reason` and of `actor`, which the audit log holds.
 const MAX_TEXT: usize = 1000;
 
@@ -38,6 +41,14 @@ pub fn check_size(body: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
+/// A map of headers panics if it gets too many, so call this before you fill one.
+pub fn check_lines(field: &str, lines: usize) -> Result<(), String> {
+    if lines > MAX_HEADER_LINES {
+        return Err(format!("{field}: write at most {MAX_HEADER_LINES} lines"));
+    }
+    Ok(())
+}
+
 /// The response that retries get. Its size must be [checked](check_size).
 pub fn response(status: u16, headers: HeaderMap, body: Bytes) -> Result<StoredResponse, String> {
     let status = StatusCode::from_u16(status).ok().filter(|_| (200..600).contains(&status));
@@ -46,6 +57,7 @@ pub fn response(status: u16, headers: HeaderMap, body: Bytes) -> Result<StoredRe
     if has_no_body && !body.is_empty() {
         return Err(format!("a response with status {} has no body", status.as_u16()));
     }
+    check_lines("headers", headers.len())?;
     let kept = storable(headers.clone(), &REPLAYED, &[]);
     if let Some(name) = headers.keys().find(|name| !kept.contains_key(*name)) {
         return Err(format!(
