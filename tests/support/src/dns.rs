@@ -3,7 +3,6 @@
 use std::{
     fs,
     net::SocketAddr,
-    process::Command,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -19,7 +18,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{eventually, in_repository};
+use super::{eventually, preload_library};
 
 /// Answers for all names that end in `.test`.
 pub struct Dns(TempDir);
@@ -39,10 +38,7 @@ impl Dns {
 
     pub fn new(delay: Duration, address: &str) -> Self {
         let dns = Self(tempfile::tempdir().unwrap());
-        let mut compiler = Command::new("cc");
-        compiler.args(["-shared", "-fPIC", "-o", &dns.path("dns.so")]);
-        let status = compiler.arg(in_repository("tests/support/src/dns.c")).arg("-ldl").status();
-        assert!(status.unwrap().success());
+        preload_library("dns", dns.0.path());
         dns.answer(delay, address);
         dns
     }

@@ -7,12 +7,12 @@ use std::{
 };
 
 use oncegate_ledger::transfer::marked::is_marked;
-use redb::{Builder, DatabaseError, ReadableDatabase, ReadableTableMetadata};
+use redb::{DatabaseError, ReadableDatabase, ReadableTableMetadata};
 use rustix::fs::{Access, access};
 
 use super::{
+    closed,
     error::{OpenError, Trouble, refusal},
-    lock::for_reading,
 };
 use crate::store::layout::{FileKind, IDENTITY, INDEX, Identity, RULES};
 
@@ -62,8 +62,7 @@ pub(crate) fn check(path: &Path) -> Result<Check, OpenError> {
 }
 
 fn read(path: &Path) -> Result<(), Trouble> {
-    let _lock = for_reading(path).map_err(|error| refusal(path.to_owned(), error.into()))?;
-    let database = match Builder::new().open_read_only(path) {
+    let database = match closed::open(path) {
         Ok(database) => database,
         Err(DatabaseError::RepairAborted) => return Err(redb::Error::RepairAborted.into()),
         Err(error) => return Err(refusal(path.to_owned(), error).into()),
@@ -82,8 +81,7 @@ fn read(path: &Path) -> Result<(), Trouble> {
 /// no keys, or can't be read now.
 pub(crate) fn rules_of_keys(path: &Path) -> Option<Vec<u8>> {
     let read = || {
-        let _lock = for_reading(path).ok()?;
-        let database = Builder::new().open_read_only(path).ok()?;
+        let database = closed::open(path).ok()?;
         let snapshot = database.begin_read().ok()?;
         let has_keys = !snapshot.open_table(INDEX).ok()?.is_empty().ok()?;
         let rules = snapshot.open_table(IDENTITY).ok()?.get_owned(RULES).ok()?;

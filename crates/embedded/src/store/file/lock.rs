@@ -41,11 +41,12 @@ pub(crate) fn ensure_in_use(path: &Path) -> io::Result<()> {
 
 /// Blocks until no process has the file. Another one may take it right after.
 pub(crate) fn wait_until_free(path: &Path) -> io::Result<()> {
-    File::open(path)?.lock()
+    // On NFS, only a file that is open for writing can get this lock.
+    File::options().read(true).write(true).open(path)?.lock()
 }
 
 /// Keeps writers away from the file until the result is dropped, or fails with `WouldBlock` if one has
-/// it. A reader needs this, because the storage engine's locks are of another kind, and don't see ours.
+/// it.
 pub(super) fn for_reading(path: &Path) -> io::Result<Locked> {
     let file = File::open(path)?;
     file.try_lock_shared()?;
