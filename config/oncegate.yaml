@@ -2,7 +2,7 @@
 # `scope`, then run:
 #
 #   oncegate check --config /etc/oncegate/oncegate.yaml
-#   systemd-run --pipe -p User=oncegate -p DynamicUser=yes -p StateDirectory=oncegate \
+#   systemd-run --pipe -p User=oncegate -p DynamicUser=yes -p StateDirectory=oncegate -p WorkingDirectory=/var/lib/oncegate \
 #     -p EnvironmentFile=-/etc/oncegate/secrets oncegate ledger init --config /etc/oncegate/oncegate.yaml
 #   systemctl enable --now oncegate
 #

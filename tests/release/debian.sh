@@ -37,7 +37,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
 ((EUID == 0)) || cannot_run "it needs root on Debian"
-tests/tools/apt.sh mmdebstrap curl jq binutils=objdump
+tests/tools/apt.sh mmdebstrap curl jq openssl binutils=objdump
 
 # --- build ---
 
@@ -180,6 +180,9 @@ names_causes() { log | grep -q 'volume is mounted.*ledger init'; }
 within 20 names_causes || fail "it does not refuse a missing ledger: $(log)"
 inside systemctl stop oncegate
 ! inside test -e /var/lib/oncegate/oncegate.redb || fail "a start creates a ledger"
+# A relative path starts in the service's working directory.
+sed -i 's|path: /var/lib/oncegate/|path: |' "$root/$conffile"
+grep -q 'path: oncegate.redb' "$root/$conffile" || fail "the ledger's path has moved"
 inside sh -c "$create_ledger" >"$work/command.log" 2>&1 </dev/null || fail "$(cat "$work/command.log")"
 ok "the service needs a ledger, which the printed command creates"
 inside systemctl enable --quiet --now oncegate || fail "$(log)"
@@ -306,8 +309,12 @@ inside systemctl start oncegate
 within 20 ready || fail "it does not start with the socket: $(log)"
 under_load restart inside systemctl restart oncegate
 accepts the-token-in-the-environment >/dev/null || fail "it ignores the environment file: $(log)"
+# The check reads a certificate by such a path, too.
+openssl req -x509 -nodes -newkey ed25519 -subj /CN=ca -keyout /dev/null -out "$root/var/lib/private/oncegate/ca.pem" 2>/dev/null
+chmod 644 "$root/var/lib/private/oncegate/ca.pem"
+sed -i '/^upstreams:/a\  unused: { endpoints: ["https://127.0.0.1:1"], tls: { ca: ca.pem } }' "$root/$conffile"
 under_load reinstall inside dpkg --force-confold --install /second.deb </dev/null
-! grep -q 'WILL FAIL' "$work/command.log" || fail "the check lacks the service's variables: $(cat "$work/command.log")"
+! grep -q 'WILL FAIL' "$work/command.log" || fail "the check lacks the service's variables or folder: $(cat "$work/command.log")"
 inside rm /etc/oncegate/secrets
 
 printf '[Service]\nExecStart=sleep infinity\n' >"$root/etc/systemd/system/postgresql.service"
