@@ -267,10 +267,12 @@ fn the_most_routes_fit_as_init_writes_them_with_their_comments() {
     let text = fs::read_to_string(&file).unwrap();
     let (head, routes) = text.split_once("\nroutes:\n").unwrap();
     let (route, others) = routes.split_at(routes.find("  # All other requests").unwrap());
-    let routes: String =
-        (0..5000).map(|number| route.replace("checkout", &format!("checkout-{number}"))).collect();
     // A segment with digits looks like an id.
-    let head = head.replace("allow: [", "allow: [path-id, ");
+    let in_letters = |number: u32| -> String {
+        number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'g')).collect()
+    };
+    let renamed = |number| route.replace("checkout", &format!("checkout-{}", in_letters(number)));
+    let routes: String = (0..5000).map(renamed).collect();
     fs::write(&file, format!("{head}\nroutes:\n{routes}{others}")).unwrap();
 
     let Report { passes, messages, .. } = check(folder.path(), "oncegate.yaml");

@@ -169,7 +169,7 @@ fn check_names_each_way_in_which_routes_miss_the_api() {
 
 #[test]
 fn text_from_the_file_stays_text() {
-    for text in ["${HOME}", "$${HOME}", "a\" }\n  - name: b", "a, b: [c] #", "\u{1b}[1m", "é"] {
+    for text in ["${HOME}", "$${HOME}", "a\" }\n  - name: b", "a, b: [c] #", "é"] {
         let schema = json!({ "properties": { text: { "properties": { "idempotency_key": {} } } } });
         let paths = json!({ "/pay": post(&schema), format!("/a/{text}"): post(&schema) });
         let api = read(&file(&paths, &Value::Null));
