@@ -8,9 +8,9 @@ use std::collections::HashMap;
 
 use super::{
     diagnostic::Diagnostics,
-    environment::{ReferenceError, References},
-    secrets,
-    shape::{FLAGS, Field, IGNORED_PREFIX, Presence, Shape},
+    environment::References,
+    scalar, secrets,
+    shape::{Field, IGNORED_PREFIX, Presence, Shape},
     source::Span,
     stray,
     tree::{Entry, Kind, Node, Scalar},
@@ -101,7 +101,7 @@ impl Checker<'_> {
                 | Shape::Password
                 | Shape::OneOf(_),
             ) => {
-                if let Err((wrong, right)) = self.scalar(scalar, shape) {
+                if let Err((wrong, right)) = scalar::check(scalar, shape, self.references) {
                     self.reject(node, At { span, path }, &wrong, &right);
                 }
             }
@@ -183,7 +183,7 @@ impl Checker<'_> {
         let mut explanation =
             (format!("{} is not allowed here", quote(&scalar.written)), forms.clone());
         for shape in shapes {
-            match (self.scalar(scalar, shape), shape) {
+            match (scalar::check(scalar, shape, self.references), shape) {
                 (Ok(()), _) => return,
                 // An error about the number is more helpful than one about an unknown word.
                 (Err((wrong, right)), Shape::Number(measure, _)) => {
@@ -318,58 +318,6 @@ impl Checker<'_> {
             seen.insert(entry.key.clone(), entry.key_span.start.line);
             true
         });
-    }
-
-    /// Replaces the references in `scalar` and checks its value.
-    fn scalar(self, scalar: &mut Scalar, shape: &Shape) -> Result<(), (String, String)> {
-        scalar.value = self.references.substitute(&scalar.written).map_err(|error| {
-            match (&error, shape) {
-                // A default would be a secret that everybody can read.
-                (ReferenceError::Unset(_), Shape::Secret | Shape::Password) => {
-                    (error.wrong(), "set it before the gateway starts".to_owned())
-                }
-                _ => (error.wrong(), error.right()),
-            }
-        })?;
-        let (value, shown) = (scalar.value.as_str(), quote(&scalar.written));
-        match shape {
-            Shape::Number(measure, bounds) => {
-                let read = measure.read(value, bounds);
-                read.map(drop).map_err(|(wrong, right)| (format!("{shown} {wrong}"), right))
-            }
-            Shape::Flag if FLAGS.contains(&value) => {
-                scalar.value.make_ascii_lowercase();
-                Ok(())
-            }
-            Shape::Flag => Err((format!("{shown} is neither true nor false"), shape.form())),
-            Shape::Text(_) if value.trim().is_empty() => Err(("is empty".to_owned(), shape.form())),
-            Shape::Secret | Shape::Password if value.is_empty() => {
-                Err(("is empty".to_owned(), shape.form()))
-            }
-            Shape::Password if value.contains(['\0', '\r', '\n']) => {
-                Err(("contains a line break or a NUL character".to_owned(), shape.form()))
-            }
-            Shape::Secret if !value.bytes().all(|byte| byte.is_ascii_graphic()) => {
-                Err(("contains a space or a character that is not ASCII".to_owned(), shape.form()))
-            }
-            Shape::Text(_) | Shape::Secret | Shape::Password => Ok(()),
-            Shape::OneOf(words) if words.contains(&value) => Ok(()),
-            Shape::OneOf(words) => {
-                let right = match meant(value, words) {
-                    Some(meant) => format!("did you mean `{meant}`?"),
-                    None => shape.form(),
-                };
-                Err((format!("{shown} is not allowed here"), right))
-            }
-            Shape::Section(_)
-            | Shape::List(_)
-            | Shape::Filled(_)
-            | Shape::Named(_)
-            | Shape::Statuses(_)
-            | Shape::Map(..)
-            | Shape::AnyOf(_)
-            | Shape::NotBuilt(_) => Err((format!("{shown} is a single value"), shape.form())),
-        }
     }
 }
 

@@ -6,6 +6,7 @@ mod diagnostic;
 mod environment;
 pub mod forms;
 mod meant;
+mod scalar;
 pub mod secret_file;
 pub mod secrets;
 mod section;
