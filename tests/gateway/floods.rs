@@ -62,7 +62,7 @@ async fn a_reload_of_too_many_values_is_refused() {
             config.clone().top(&format!("x-values: [{}]", "1,".repeat(1_000_000))),
             "over 1000000 lines and values",
         ),
-        (config.clone().top(&tracing), "25000 entries, and the limit is 1000"),
+        (config.clone().top(&tracing), "25000 entries, and the limit is 10000"),
         (Config { rules: format!("scope: [{scope}]"), ..config.clone() }, "has over 100 parts"),
     ] {
         home.write(&changed);

@@ -20,8 +20,8 @@ use super::{
 /// Who writes `methods: all` or `scope: off` doesn't mean a method or a header of that name.
 const SWITCHES: [&str; 9] = ["all", "any", "none", "true", "false", "yes", "no", "on", "off"];
 
-/// Of a section whose names the user chooses, such as headers.
-const MAX_PAIRS: usize = 1000;
+/// Of a section whose names the user chooses. A `HeaderMap` panics above about 24,000 names.
+const MAX_PAIRS: usize = 10_000;
 
 #[derive(Clone, Copy)]
 pub struct Checker<'a> {
