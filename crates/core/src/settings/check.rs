@@ -49,7 +49,7 @@ fn rules_out(entry: &Entry, field: &Field) -> bool {
 impl Checker<'_> {
     /// Checks `node`, the value of the field `path`. Errors about the whole value point at `span`.
     pub fn check(self, node: &mut Node, span: Span, path: &str, shape: &Shape) {
-        // Nobody would see its errors, and the defaults of many wrong sections can fill the memory.
+        // Further errors are not shown, and filling in defaults for many invalid sections can exhaust memory.
         if self.diagnostics.has_too_many() {
             node.kind = Kind::Invalid;
             return;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::{Broken, Cause};
 use crate::settings::source::{Place, Span};
 
-/// The first of the private characters that stand in for control characters.
+/// The start of the private-use range that replaces control characters during parsing.
 const STAND_INS: u32 = 0x10_ff00;
 
 fn is_forbidden(character: char) -> bool {

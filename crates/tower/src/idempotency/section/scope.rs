@@ -36,7 +36,7 @@ const UNSTABLE_CLAIMS: &[&str] = &[
     "x-request-id",
 ];
 
-/// A request has at most as many header lines.
+/// The same as the limit on the header lines of a request.
 const MAX_PARTS: usize = 100;
 
 /// In bytes.
