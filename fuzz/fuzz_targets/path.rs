@@ -34,7 +34,7 @@ const HABITS: [(char, Habit); 10] = [
     // Windows.
     ('w', |path| each_segment(path, |segment| segment.trim_end_matches(['.', ' ']))),
     // Starlette and Flask.
-    ('n', |path| path.strip_suffix('\n').unwrap_or(path).to_owned()),
+    ('n', |path| path.trim_suffix('\n').to_owned()),
     // Servers in C.
     ('z', |path| path.split('\0').next().unwrap_or_default().to_owned()),
 ];

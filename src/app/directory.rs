@@ -141,8 +141,7 @@ impl admin::Directory for Directory {
     }
 
     fn client_key(&self, id: &KeyId, stored: &StoredKey) -> Option<String> {
-        let text = String::from_utf8(self.open(id, stored)?);
-        Some(text.unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
+        self.open(id, stored).map(String::from_utf8_lossy_owned)
     }
 
     fn references(&self, entry: &Entry) -> Vec<(String, String)> {

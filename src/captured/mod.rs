@@ -141,7 +141,7 @@ fn for_origin(request: Request<Bytes>) -> Option<Request<Bytes>> {
     if let Some(authority) = head.uri.authority() {
         let (login, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
         let default_port = if head.uri.scheme_str() == Some("https") { ":443" } else { ":80" };
-        let host = host.strip_suffix(default_port).unwrap_or(host);
+        let host = host.trim_suffix(default_port);
         head.headers.entry(header::HOST).or_insert(host.parse().ok()?);
         if !login.is_empty() {
             let colon = if login.contains(':') { "" } else { ":" };

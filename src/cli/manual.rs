@@ -11,7 +11,7 @@ use super::arguments::Arguments;
 pub(super) fn completions(shell: Shell) -> String {
     let mut script = Vec::new();
     generate(shell, &mut Arguments::command(), "oncegate", &mut script);
-    String::from_utf8_lossy(&script).into_owned()
+    String::from_utf8_lossy_owned(script)
 }
 
 /// One page with all commands, in the format of `man`.
@@ -22,7 +22,7 @@ pub(super) fn page() -> String {
     let mut page = Vec::new();
     // A vector takes everything.
     write_page(&command, &mut page).ok();
-    String::from_utf8_lossy(&page).into_owned()
+    String::from_utf8_lossy_owned(page)
 }
 
 fn write_page(command: &Command, page: &mut Vec<u8>) -> io::Result<()> {

@@ -64,7 +64,7 @@ pub(super) fn is_plain(path: &str) -> bool {
 impl LenientPath {
     pub(super) fn read(path: &str) -> Self {
         let bytes = decode(path);
-        let bytes = bytes.strip_prefix(b"/").unwrap_or(&bytes);
+        let bytes = bytes.trim_prefix(b"/");
         // Some servers cut parameters before they see these separators, others after it.
         let hides_separator = |segment: &[u8]| {
             let parameters = segment.iter().position(|&byte| begins_parameters(byte));
@@ -74,8 +74,7 @@ impl LenientPath {
             bytes.contains(&0) || bytes.split(|&byte| byte == b'/').any(hides_separator);
         let (mut text, mut segments) = (String::with_capacity(bytes.len()), Vec::new());
         let (mut has_empty_segment, mut is_garbled) = (false, is_ambiguous);
-        for between_slashes in bytes.strip_suffix(b"/").unwrap_or(bytes).split(|&byte| byte == b'/')
-        {
+        for between_slashes in bytes.trim_suffix(b"/").split(|&byte| byte == b'/') {
             let mut parts = between_slashes.split(|&byte| byte == SOFT_SEPARATOR).peekable();
             while let Some(part) = parts.next() {
                 is_ambiguous |= has_empty_segment;

@@ -41,7 +41,7 @@ impl Addresses {
 }
 
 fn parse(text: &str) -> Result<SocketAddr, &'static str> {
-    let port = text.strip_prefix("localhost:").unwrap_or(text).parse::<u16>();
+    let port = text.trim_prefix("localhost:").parse::<u16>();
     let address =
         port.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port))).or_else(|_| text.parse());
     address.map_err(|_| "write a port like `8081`, or an IP address and a port like `0.0.0.0:8081`")

@@ -34,7 +34,7 @@ pub(super) fn any(_: &str) -> Result<(), String> {
 /// `FIELD=VALUE|VALUE`, also after `STATUS:`, with commas between several. The reader knows all good statuses.
 pub(super) fn decline(answer: &str) -> Result<(), String> {
     for (field, values) in unpaid::conditions(answer) {
-        let rooted = field.strip_prefix('$').unwrap_or(field);
+        let rooted = field.trim_prefix('$');
         // In `data.status`, the first name can be a client's variable for the whole body.
         let has_root = rooted.starts_with(['/', '.', '['])
             || !field.split('[').next().is_some_and(|first| first.contains(['.', '/']));
@@ -114,15 +114,14 @@ pub(super) fn path(answer: &str) -> Result<(), String> {
         "write the path without its host, like `/pay`; put quotes around a first segment with a dot, \
          like `/\"shop.example\"/pay`",
     )?;
-    for pair in segments.windows(2) {
-        let (before, segment) = (pair[0], pair[1]);
+    for &[before, segment] in segments.array_windows() {
         if segment.is_empty() || is_quoted(segment) {
             continue;
         }
         let has_placeholder = segment.starts_with(':') || segment.contains('{');
         let text = segment.replace(['{', '}'], "");
         require(
-            is_word(text.strip_prefix([':', '.']).unwrap_or(&text), "-_.:~%"),
+            is_word(text.trim_prefix([':', '.']), "-_.:~%"),
             "write one path and nothing else, like `/orders/{order}/pay`; put quotes around a \
              segment with other signs, like `/api/\"$batch\"`",
         )?;
@@ -183,7 +182,7 @@ fn is_pointer(steps: &[&str]) -> bool {
 
 /// A name in JSON, like `order_id` or `@type`.
 fn is_member(name: &str) -> bool {
-    is_quoted(name) || is_word(name.strip_prefix('@').unwrap_or(name), "-_~")
+    is_quoted(name) || is_word(name.trim_prefix('@'), "-_~")
 }
 
 /// A name in a form or a query, like `order[id]`.
@@ -195,19 +194,19 @@ fn is_field(name: &str) -> bool {
 }
 
 fn is_cookie(name: &str) -> bool {
-    is_quoted(name) || is_word(name.strip_prefix('.').unwrap_or(name), "-_.")
+    is_quoted(name) || is_word(name.trim_prefix('.'), "-_.")
 }
 
 /// A name, a JSON pointer or a URL.
 fn is_claim(name: &str) -> bool {
     let signs = if name.contains("://") { "-_:/." } else { "-_:/" };
-    is_quoted(name) || is_word(name.strip_prefix('/').unwrap_or(name), signs)
+    is_quoted(name) || is_word(name.trim_prefix('/'), signs)
 }
 
 /// One word, but no description, range or pattern, like `any`, `51-59` or `5xx`.
 fn is_value(value: &str) -> bool {
     let lower = value.to_lowercase();
-    let word = lower.strip_prefix('-').unwrap_or(&lower);
+    let word = lower.trim_prefix('-');
     let is_range = word.contains(['-', 'x'])
         && word.starts_with(|it: char| it.is_ascii_digit())
         && word.bytes().all(|it| it.is_ascii_digit() || b"-x".contains(&it));

@@ -186,9 +186,7 @@ pub(super) fn note_payer(draft: &mut Draft<'_>, parts: &[String]) {
     let is_payer = |part: &String| {
         let steps = part.rsplit(['/', ':', '[', ']']).map(typed::words);
         let name = steps.map(|words| words.concat()).find(|it| !matches!(&**it, "" | "id"));
-        name.is_some_and(|name| {
-            typed::is_one_of("account customer user", name.strip_suffix("id").unwrap_or(&name))
-        })
+        name.is_some_and(|name| typed::is_one_of("account customer user", name.trim_suffix("id")))
     };
     if parts.iter().all(is_payer) {
         draft.note(
@@ -219,10 +217,9 @@ pub(super) fn has_own_reference(arguments: &Init) -> bool {
 /// language or an attempt, would block orders or pay them twice.
 fn order_in(path: &str) -> Option<String> {
     let segments: Vec<_> = path.split('/').collect();
-    let mut names = segments.windows(2).filter_map(|pair| {
-        let name =
-            pair[1].strip_prefix(':').or_else(|| pair[1].strip_prefix('{')?.strip_suffix('}'))?;
-        let before = Some(pair[0]).filter(|it| !it.starts_with([':', '{'])).unwrap_or_default();
+    let mut names = segments.array_windows().filter_map(|&[before, segment]| {
+        let name = segment.strip_prefix(':').or_else(|| segment.strip_circumfix('{', '}'))?;
+        let before = Some(before).filter(|it| !it.starts_with([':', '{'])).unwrap_or_default();
         let words = format!("{before} {name}").to_lowercase();
         ["order", "cart", "basket", "invoice"].iter().any(|it| words.contains(it)).then_some(name)
     });

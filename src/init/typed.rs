@@ -20,7 +20,7 @@ pub(super) fn unquoted(text: &str) -> &str {
         |it: char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{feff}');
     let text = text.trim_matches(is_blank);
     let inner = QUOTES.iter().find_map(|(open, close)| {
-        text.strip_prefix(*open)?.strip_suffix(*close).filter(|it| !it.contains(*close))
+        text.strip_circumfix(*open, *close).filter(|it| !it.contains(*close))
     });
     inner.map_or(text, |it| it.trim_matches(is_blank))
 }
@@ -49,7 +49,7 @@ pub(super) fn is_one_of(words: &str, word: &str) -> bool {
 /// Also spells `none` in one way, and takes the brackets off an `example` that was copied from its prompt.
 pub(super) fn answer(text: &str, example: &str) -> String {
     let text = unquoted(text);
-    let is_copied = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')) == Some(example);
+    let is_copied = text.strip_circumfix('[', ']') == Some(example);
     let text = if is_copied { example } else { text };
     if text.eq_ignore_ascii_case(NONE) { NONE } else { text }.to_owned()
 }

@@ -199,7 +199,7 @@ fn pointers(field: &str) -> Result<Vec<String>, String> {
     if field.ends_with(['!', '<', '>', '~', '^']) || field.ends_with(" not") {
         return Err(format!("a rule can only name the exact value of a decline; {RIGHT}"));
     }
-    let nested = typed::with_slashes(field.strip_prefix('$').unwrap_or(field));
+    let nested = typed::with_slashes(field.trim_prefix('$'));
     let is_pointer = field.starts_with('/');
     let is_plain = |it: char| {
         it.is_alphanumeric() || "/_-~".contains(it) || is_pointer && ":@$+ ".contains(it)

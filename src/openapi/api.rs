@@ -233,7 +233,7 @@ impl Api {
             }
         }
         for keys in sharing.into_values() {
-            if keys.windows(2).any(|pair| pair[0] != pair[1]) {
+            if keys.array_windows().any(|[one, next]| one != next) {
                 keys.into_iter().flatten().for_each(|key| key.required = false);
             }
         }

@@ -159,11 +159,10 @@ impl Part {
         members.sort_by(|one, other| one.0.cmp(&other.0));
         members
             .dedup_by(|one, other| one.0 == other.0 && (place == Place::Example || one == other));
-        match members.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            Some(pair) => Err((
-                format!("this object has {} twice", cite(&pair[0].0)),
-                "join both, or remove one",
-            )),
+        match members.array_windows().find(|[one, next]| one.0 == next.0) {
+            Some([(name, _), _]) => {
+                Err((format!("this object has {} twice", cite(name)), "join both, or remove one"))
+            }
             None => Ok(Self::Object(members.into())),
         }
     }
@@ -202,7 +201,7 @@ impl Part {
     }
 
     pub(super) fn count(&self) -> Option<usize> {
-        self.text().strip_suffix(".0").unwrap_or(self.text()).parse().ok()
+        self.text().trim_suffix(".0").parse().ok()
     }
 }
 
@@ -210,7 +209,7 @@ impl Part {
 
 impl Place {
     fn below(self, name: &str) -> Self {
-        match (self, name.strip_prefix("x-").unwrap_or(name)) {
+        match (self, name.trim_prefix("x-")) {
             (Self::Example, _) | (Self::Description, "example" | "examples" | "default") => {
                 Self::Example
             }

@@ -47,7 +47,7 @@ impl Claims {
     }
 
     fn has(&self, name: &str, wanted: &str) -> bool {
-        let is_list = matches!(name.strip_prefix('/').unwrap_or(name), "scope" | "scp");
+        let is_list = matches!(name.trim_prefix('/'), "scope" | "scp");
         let has_word = |word: &str| {
             let is_in =
                 |text: &str| text == word || is_list && text.split(' ').any(|it| it == word);

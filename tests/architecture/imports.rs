@@ -76,7 +76,7 @@ fn paths<'a>(rest: &mut &[&'a str], mut path: Path<'a>) -> Vec<(&'a str, Path<'a
         let mut found = Vec::new();
         while rest[0] != "}" {
             found.extend(paths(rest, path.clone()));
-            *rest = rest.strip_prefix(&[","]).unwrap_or(rest);
+            *rest = rest.trim_prefix(&[","]);
         }
         *rest = &rest[1..];
         return found;

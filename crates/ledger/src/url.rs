@@ -79,7 +79,7 @@ impl Form {
     fn server(&self, text: &str) -> Result<String, UrlError> {
         let with_port = text.rsplit_once(':').filter(|_| !text.ends_with(']'));
         let (host, port) = with_port.unwrap_or((text, self.default_port));
-        let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        let is_host = match host.strip_circumfix('[', ']') {
             Some(address) => address.parse::<Ipv6Addr>().is_ok(),
             None => host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')),
         };

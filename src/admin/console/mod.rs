@@ -96,7 +96,7 @@ impl Asset {
         let mut known = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
         let is_known = known.any(|known| {
             let known = known.trim_ascii();
-            known.strip_prefix(b"W/").unwrap_or(known) == tag.as_bytes()
+            known.trim_prefix(b"W/") == tag.as_bytes()
         });
         let constant = |name: HeaderName, value| (name, HeaderValue::from_static(value));
         let headers = [

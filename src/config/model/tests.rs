@@ -211,7 +211,7 @@ fn path_with_odd_slashes() -> impl Strategy<Value = String> {
     let segments = vec((select(separators), select(names), select(ends)), 1..5);
     let paths = segments.prop_map(|segments| {
         let path: String = segments.into_iter().flat_map(<[&str; 3]>::from).collect();
-        format!("/{}", path.strip_prefix('/').unwrap_or(&path))
+        format!("/{}", path.trim_prefix('/'))
     });
     paths.prop_filter("is plain", |it| ["//", "%2F", "%2f"].iter().any(|odd| it.contains(odd)))
 }

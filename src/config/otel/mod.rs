@@ -134,7 +134,7 @@ impl Variables<'_> {
         let (name, url) = match (&file.endpoint, self.otlp("ENDPOINT")) {
             (Some(url), _) => {
                 let url = url.to_string();
-                let base = url.strip_suffix(TRACES_PATH).unwrap_or(&url);
+                let base = url.trim_suffix(TRACES_PATH);
                 ("tracing.otlp_endpoint".to_owned(), below(base))
             }
             (None, Some((name, url))) if name.contains("TRACES") => (name, url),

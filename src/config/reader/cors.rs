@@ -43,7 +43,7 @@ fn serialized(text: &str) -> Option<String> {
         !word.is_empty() && word.chars().all(|it| it.is_ascii_alphanumeric() || signs.contains(it))
     };
     let (scheme, rest) = text.split_once("://").filter(|(scheme, _)| is_word(scheme, "+.-"))?;
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
+    let rest = rest.trim_suffix('/');
     let (host, port) = match rest.rsplit_once(':').filter(|(_, port)| is_word(port, "")) {
         Some((host, port)) => (host, Some(port.parse::<u16>().ok()?)),
         None => (rest, None),

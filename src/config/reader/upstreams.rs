@@ -206,7 +206,7 @@ pub(crate) fn parse_endpoint(text: &str, form: &str) -> Result<Url, (&'static st
         "https" => Scheme::Https,
         _ => return is_not("is not an `http` URL", form),
     };
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
+    let rest = rest.trim_suffix('/');
     if rest.contains('@') {
         return is_not("contains a user name or a password", "leave out everything before the `@`");
     }
@@ -246,12 +246,12 @@ fn is_base_path(path: &str) -> bool {
 
 /// Reads the host of a URL (RFC 3986 section 3.2.2). Returns it in lower case and without brackets.
 pub(super) fn read_host(text: &str) -> Option<String> {
-    if let Some(address) = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')) {
+    if let Some(address) = text.strip_circumfix('[', ']') {
         let address: IpAddr = address.parse().ok()?;
         return address.is_ipv6().then(|| address.to_string());
     }
     let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_letter);
-    let name = text.strip_suffix('.').unwrap_or(text);
+    let name = text.trim_suffix('.');
     (name.len() <= 253 && name.split('.').all(is_label)).then(|| name.to_ascii_lowercase())
 }

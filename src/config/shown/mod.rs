@@ -41,7 +41,7 @@ impl Shown {
         let mut shown = self.comparable(config);
         for pointer in &self.hidden {
             // The only item of a list can be shown without the list.
-            let places = [pointer.as_str(), pointer.strip_suffix("/0").unwrap_or(pointer)];
+            let places = [pointer.as_str(), pointer.trim_suffix("/0")];
             let place = places.into_iter().find(|place| shown.pointer(place).is_some());
             if let Some(value) = place.and_then(|place| shown.pointer_mut(place)) {
                 *value = HIDDEN.into();

@@ -104,7 +104,7 @@ fn cursor_member(value: &Json, pointer: &str, list: &str) -> Option<String> {
 
 /// Whether a flag is true for a complete result, so that `false` means a failure or another page.
 fn affirms_result(name: &str) -> bool {
-    let name = name.strip_prefix("is").unwrap_or(name);
+    let name = name.trim_prefix("is");
     ["ok", "succe", "empty", "last", "done", "complete", "final"]
         .iter()
         .any(|it| name.starts_with(it))

@@ -119,7 +119,7 @@ impl Rewrite {
 pub(super) fn name_endpoint(headers: &mut HeaderMap, endpoint: &Endpoint, settings: &Settings) {
     let default_port = if settings.tls.is_some() { ":443" } else { ":80" };
     let host = endpoint.to_string();
-    if let Ok(host) = HeaderValue::from_str(host.strip_suffix(default_port).unwrap_or(&host)) {
+    if let Ok(host) = HeaderValue::from_str(host.trim_suffix(default_port)) {
         headers.insert(HOST, host);
     }
 }

@@ -62,7 +62,7 @@ impl Routes {
     }
 
     pub(crate) fn has_one_namespace(&self) -> bool {
-        self.routes.windows(2).all(|pair| pair[0].namespace == pair[1].namespace)
+        self.routes.array_windows().all(|[one, next]| one.namespace == next.namespace)
     }
 }
 

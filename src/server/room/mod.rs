@@ -8,6 +8,7 @@ mod idle;
 
 use std::{
     future::poll_fn,
+    mem::DropGuard,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -48,9 +49,6 @@ pub(super) struct Slot {
     index: usize,
 }
 
-/// Runs its function when dropped.
-struct OnDrop<F: Fn()>(F);
-
 /// How many connections may be leaving, in addition to `max_connections`.
 pub(crate) fn max_leaving(max_connections: usize) -> usize {
     (max_connections / 16).clamp(2, 128)
@@ -90,7 +88,7 @@ impl Room {
     /// Cancel safe.
     pub(super) async fn next_slot(self: &Arc<Self>, server: usize) -> Slot {
         let _turn = self.turn.lock().await;
-        let _wanted = OnDrop(|| self.want(false));
+        let _wanted = DropGuard::new(self, |room| room.want(false));
         let dismissed = async {
             loop {
                 self.want(true);
@@ -170,8 +168,8 @@ impl Slot {
 
     /// Counts as idle until the connection must leave, or `end` resolves, or the future is dropped.
     pub(super) async fn idle_until(&self, end: impl Future<Output = ()>) {
-        let _busy = OnDrop(|| {
-            self.busy();
+        let _busy = DropGuard::new(self, |slot| {
+            slot.busy();
         });
         let dismissed =
             poll_fn(|cx| if self.idle(cx.waker()) { Poll::Ready(()) } else { Poll::Pending });
@@ -206,13 +204,5 @@ impl Drop for Slot {
     fn drop(&mut self) {
         let was_leaving = self.list().lock().remove(self.index);
         if was_leaving { &self.room.spare } else { &self.room.permits }.add_permits(1);
-    }
-}
-
-// === impl OnDrop ===
-
-impl<F: Fn()> Drop for OnDrop<F> {
-    fn drop(&mut self) {
-        (self.0)();
     }
 }

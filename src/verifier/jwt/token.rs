@@ -61,5 +61,5 @@ fn object(part: &str) -> Option<Json> {
 
 fn is_for_access(media_type: &Json) -> bool {
     let name = media_type.as_str().unwrap_or_default().to_ascii_lowercase();
-    matches!(name.strip_prefix("application/").unwrap_or(&name), "jwt" | "at+jwt")
+    matches!(name.trim_prefix("application/"), "jwt" | "at+jwt")
 }

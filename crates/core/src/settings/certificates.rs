@@ -104,7 +104,7 @@ pub fn read_name_check(tls: &Value<'_>) -> Option<Option<NameCheck>> {
     if name.len() > MAX_NAME || name.contains(char::is_control) {
         return field.is_not("is not a name", "write one like `db.internal` or `project:instance`");
     }
-    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']'));
+    let address = name.strip_circumfix('[', ']');
     Some(Some(NameCheck::Given(address.unwrap_or(name).to_owned())))
 }
 

@@ -88,7 +88,7 @@ fn search_field(node: &Node, field: &Field, found: &mut Vec<Span>) {
 fn secret(node: &Node, found: &mut Vec<Span>) {
     match &node.kind {
         Kind::Scalar(scalar) => {
-            let name = scalar.written.strip_prefix("${").and_then(|it| it.strip_suffix('}'));
+            let name = scalar.written.strip_circumfix("${", '}');
             if !node.is_null() && name.is_none_or(|it| it.contains(":-") || it.contains('}')) {
                 found.push(node.span);
             }

@@ -2,6 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
+    mem::DropGuard,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -73,7 +74,8 @@ impl Process {
 
     /// The tasks that `work` spawns belong to this process.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
-        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+        let before = CURRENT.replace(Some(self.clone()));
+        let _restore = DropGuard::new(before, |before| CURRENT.set(before));
         work()
     }
 
@@ -128,14 +130,5 @@ impl<F: Future> Future for InProcess<F> {
             }
         }
         process.enter(|| this.future.poll(cx))
-    }
-}
-
-/// Restores the current process, also after a panic.
-struct Restore(Option<Process>);
-
-impl Drop for Restore {
-    fn drop(&mut self) {
-        CURRENT.set(self.0.take());
     }
 }

@@ -26,7 +26,7 @@ pub fn read_from(source: impl Read, max_bytes: u64) -> io::Result<Option<Vec<u8>
 pub fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     match UTF_8.decode(bytes) {
         (Cow::Owned(text), _, false) => text.into_bytes().into(),
-        _ => bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).into(),
+        _ => bytes.trim_prefix("\u{feff}".as_bytes()).into(),
     }
 }
 

@@ -5,7 +5,7 @@ use rustls::pki_types::ServerName;
 /// The name that must be in a server's certificate.
 pub fn server_name(server: &str) -> Option<ServerName<'static>> {
     let (host, _port) = server.rsplit_once(':')?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    let host = host.strip_circumfix('[', ']').unwrap_or(host);
     ServerName::try_from(host.to_owned()).ok()
 }
 

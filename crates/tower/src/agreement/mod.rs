@@ -233,8 +233,7 @@ impl Agreement {
     }
 
     fn parse(stored: &[u8]) -> serde_json::Result<Self> {
-        let inner =
-            stored.strip_prefix(ENVELOPE[0]).and_then(|rest| rest.strip_suffix(ENVELOPE[1]));
+        let inner = stored.strip_circumfix(ENVELOPE[0], ENVELOPE[1]);
         serde_json::from_slice(inner.unwrap_or(stored))
     }
 

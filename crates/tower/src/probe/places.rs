@@ -69,7 +69,7 @@ impl Searched {
 
 /// How `header` writes `value`. An API can remove the quotes or ignore the case, and so find it.
 fn spelling(header: &[u8], value: &[u8]) -> Option<&'static str> {
-    let unquoted = header.strip_prefix(b"\"").and_then(|it| it.strip_suffix(b"\""));
+    let unquoted = header.strip_circumfix(b"\"", b"\"");
     match unquoted {
         _ if header == value => Some(HEADER),
         Some(inner) if inner == value => Some("quoted-header"),

@@ -118,7 +118,7 @@ impl Target {
 
     /// The name of the reference that it searches by, in place of the key.
     pub fn reference(&self) -> Option<&str> {
-        self.place().strip_prefix(REFERENCE)?.strip_suffix('}')
+        self.place().strip_circumfix(REFERENCE, '}')
     }
 
     fn place(&self) -> &str {

@@ -61,7 +61,7 @@ impl Shape {
     /// The shape of a key's header, which can have quotes.
     pub fn of_key(header: &[u8]) -> Result<Self, Fragile> {
         let header = str::from_utf8(header).or(Err(Fragile::Characters))?;
-        let inner = header.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let inner = header.strip_circumfix('"', '"');
         Ok(Self { is_quoted: inner.is_some(), ..Self::of_reference(inner.unwrap_or(header))? })
     }
 

@@ -44,8 +44,7 @@ pub enum Ambiguity {
 /// matches a route that isn't.
 pub fn ambiguity(decoded: &str) -> Option<Ambiguity> {
     let bytes = decoded.as_bytes();
-    let mut segments =
-        bytes.strip_prefix(b"/").unwrap_or(bytes).split(|byte| *byte == b'/').peekable();
+    let mut segments = bytes.trim_prefix(b"/").split(|byte| *byte == b'/').peekable();
     while let Some(segment) = segments.next() {
         match segment {
             b"." | b".." => return Some(Ambiguity::DotSegment),

@@ -107,7 +107,7 @@ impl<'a> Target<'a> {
         Self {
             method: request.method(),
             // A fully qualified name (`example.com.`) names the same host.
-            host: host.strip_suffix('.').unwrap_or(host),
+            host: host.trim_suffix('.'),
             path: path::decoded(request.uri().path()),
         }
     }

@@ -87,7 +87,7 @@ pub fn masked_request_path(path: &str, patterns: &[PathPattern]) -> Option<Strin
     };
     let mut text = String::with_capacity(MAX_REQUEST_PATH);
     let segments = path.strip_prefix('/')?;
-    for (at, segment) in segments.strip_suffix('/').unwrap_or(segments).split('/').enumerate() {
+    for (at, segment) in segments.trim_suffix('/').split('/').enumerate() {
         text.push('/');
         // The segments of a pattern begin before the first slash.
         match own.and_then(|own| own.segments().get(at + 1)) {

@@ -166,9 +166,7 @@ impl Scheme {
     /// The HMAC key for a secret as the sender shows it. `None` if it is empty or can't be decoded.
     pub fn key(&self, secret: &str) -> Option<Secret> {
         let key = match self {
-            Self::Standard => {
-                BASE64.decode(secret.strip_prefix("whsec_").unwrap_or(secret)).ok()?
-            }
+            Self::Standard => BASE64.decode(secret.trim_prefix("whsec_")).ok()?,
             Self::Stripe | Self::Shopify | Self::Unverified | Self::Body { .. } => secret.into(),
         };
         (!key.is_empty()).then(|| Secret::new(key))

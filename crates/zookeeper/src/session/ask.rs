@@ -126,7 +126,7 @@ async fn exchange(
     match stream.take(MAX_ANSWER).read_to_end(&mut answer).await {
         // Servers close the connection without ending TLS first.
         Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
-        Ok(_) | Err(_) => Ok(String::from_utf8_lossy(&answer).into_owned()),
+        Ok(_) | Err(_) => Ok(String::from_utf8_lossy_owned(answer)),
     }
 }
 

@@ -176,7 +176,7 @@ impl Client {
     /// The configuration of the ensemble, as the servers store it.
     pub(crate) async fn ensemble(&self) -> Result<String, RequestError> {
         let config = self.call(Operation::GetData, "", |wire, _| wire.get_config()).await?;
-        Ok(String::from_utf8_lossy(&config).into_owned())
+        Ok(String::from_utf8_lossy_owned(config))
     }
 
     /// This session's ephemeral nodes below `path`.

@@ -45,7 +45,7 @@ impl<'a> Form<'a> {
         }
         let mut groups: Vec<&[u8]> = self.0.iter().map(|pair| &pair.name[..pair.group]).collect();
         groups.sort_unstable_by(|a, b| folded(a).cmp(folded(b)));
-        groups.windows(2).any(|two| two[0] != two[1] && holds(two[0], two[1]))
+        groups.array_windows().any(|&[one, next]| one != next && holds(one, next))
     }
 
     /// Whether a name has an index of one white space. PHP reads `to[ ]` as `to[]`, so the order matters.

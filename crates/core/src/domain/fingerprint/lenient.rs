@@ -67,7 +67,7 @@ fn boundary(parameters: &str) -> Option<Cow<'_, str>> {
     let boundaries = parameters.filter_map(|parameter| {
         let (name, value) = parameter.split_once('=')?;
         let value = value.trim();
-        let quoted = value.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let quoted = value.strip_circumfix('"', '"');
         match &*name.trim().to_ascii_lowercase() {
             "boundary" => Some(Cow::Borrowed(quoted.unwrap_or(value))),
             // It follows a charset and a language (RFC 2231).

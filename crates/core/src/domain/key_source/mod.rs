@@ -233,7 +233,7 @@ fn in_json(
 /// The text of a string, or the digits of an integer. Servers disagree on whether `1.0`, `1e0` and `-0`
 /// are integers.
 fn scalar(json: &str) -> Option<String> {
-    let digits = json.strip_prefix('-').unwrap_or(json);
+    let digits = json.trim_prefix('-');
     if digits.bytes().all(|byte| byte.is_ascii_digit()) && json != "-0" {
         return Some(json.to_owned());
     }

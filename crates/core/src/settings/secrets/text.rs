@@ -194,7 +194,7 @@ fn random_word(chars: &[char], at: usize) -> Range<usize> {
     let word = &chars[at..][..chars[at..].iter().take_while(|c| is_inner(c)).count()];
     let kind = |c: &char| (c.is_ascii_digit(), c.is_ascii_uppercase());
     let is_random = |run: &[char]| {
-        let changes = run.windows(2).filter(|pair| kind(&pair[0]) != kind(&pair[1])).count();
+        let changes = run.array_windows().filter(|[one, next]| kind(one) != kind(next)).count();
         run.len() >= MIN_RANDOM && 3 * changes >= run.len()
     };
     let has_prefix = PREFIXES.iter().any(|it| word.len() > it.len() && begins_with(word, it));

@@ -330,8 +330,7 @@ pub fn subject(
         Some(authority) => authority.as_str().as_bytes(),
         None => headers.get(header::HOST).map_or_default(HeaderValue::as_bytes),
     };
-    let authority = String::from_utf8(authority.to_ascii_lowercase())
-        .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
+    let authority = String::from_utf8_lossy_owned(authority.to_ascii_lowercase());
     Subject {
         method: method.clone(),
         authority: authority.into(),

@@ -72,7 +72,7 @@ pub(super) fn read_place(facts: &Facts<'_>) -> Option<Option<KeySources>> {
 fn read_source(source: &Value<'_>) -> Option<KeyPart> {
     let text = source.text()?;
     KeyPart::parse(text).or_else(|| {
-        let text = text.strip_prefix(ScopePart::OPTIONAL).unwrap_or(text);
+        let text = text.trim_prefix(ScopePart::OPTIONAL);
         if ["path:", "query:", "form:"].iter().any(|kind| text.starts_with(kind)) {
             let right = "write up to 128 ASCII characters, without spaces and `%&+;=#`";
             source.is_not("does not name a field", right)

@@ -33,7 +33,7 @@ pub struct PathMistake {
 
 pub(super) fn segments_of(path: &str) -> impl Iterator<Item = &str> + Clone {
     // Segments are so short that `split` takes longer to start its search than this takes to finish.
-    let mut rest = Some(path.strip_suffix('/').unwrap_or(path));
+    let mut rest = Some(path.trim_suffix('/'));
     std::iter::from_fn(move || {
         let text = rest.take()?;
         let Some(slash) = text.bytes().position(|byte| byte == b'/') else { return Some(text) };

@@ -243,7 +243,7 @@ impl Observations {
 /// In lower case and without a format like `.json`, because servers can ignore both.
 fn stem_of(path: &str) -> String {
     let format = path.rsplit('/').next().and_then(|last| last.find('.').map(|at| &last[at..]));
-    path.strip_suffix(format.unwrap_or_default()).unwrap_or(path).to_ascii_lowercase()
+    path.trim_suffix(format.unwrap_or_default()).to_ascii_lowercase()
 }
 
 /// The refusals that each release counts.

@@ -82,7 +82,7 @@ async fn the_failed_server_is_tried_last_and_no_pause_is_longer_than_a_second() 
     assert!(tries.iter().zip([0, 2, 1].iter().cycle()).all(|((tried, _), next)| tried == next));
     assert!(tries.len() < 20 * 60, "{} tries in a minute", tries.len());
     tries.push((0, Instant::now()));
-    let longest = tries.windows(2).map(|pair| pair[1].1 - pair[0].1).max().unwrap();
+    let longest = tries.array_windows().map(|[one, next]| next.1 - one.1).max().unwrap();
     assert!(longest <= Duration::from_secs(1), "{longest:?}");
 }
 

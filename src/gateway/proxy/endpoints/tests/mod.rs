@@ -117,7 +117,7 @@ async fn only_a_lookup_that_finds_addresses_changes_them() {
         staying.extend(known.read().all.iter().find(second).cloned());
     }
     assert_eq!(staying.len(), 5);
-    assert!(staying.windows(2).all(|pair| Arc::ptr_eq(&pair[0], &pair[1])));
+    assert!(staying.array_windows().all(|[one, next]| Arc::ptr_eq(one, next)));
 }
 
 #[test]

@@ -25,7 +25,7 @@ const MAX_SHORTEST: usize = 17;
 
 /// Returns the length of the number at the start of `text`, if there is one (RFC 8259 section 6).
 pub(super) fn length(text: &str) -> Option<usize> {
-    let mut rest = text.strip_prefix('-').unwrap_or(text);
+    let mut rest = text.trim_prefix('-');
     let whole = digits(rest)?;
     if whole > 1 && rest.starts_with('0') {
         return None;
@@ -35,7 +35,7 @@ pub(super) fn length(text: &str) -> Option<usize> {
         rest = &fraction[digits(fraction)?..];
     }
     if let Some(exponent) = rest.strip_prefix(['e', 'E']) {
-        let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+        let exponent = exponent.trim_prefix(['+', '-']);
         rest = &exponent[digits(exponent)?..];
     }
     Some(text.len() - rest.len())
@@ -79,7 +79,7 @@ struct Decimal<'a> {
 impl<'a> Decimal<'a> {
     /// Returns `None` if the exponent needs more than 64 bits.
     fn read(text: &'a str) -> Option<Self> {
-        let unsigned = text.strip_prefix('-').unwrap_or(text);
+        let unsigned = text.trim_prefix('-');
         let (whole, rest) = unsigned.split_at(digits(unsigned)?);
         let (fraction, rest) = match rest.strip_prefix('.') {
             Some(rest) => rest.split_at(digits(rest)?),
