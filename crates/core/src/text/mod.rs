@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use encoding_rs::UTF_8;
+const UTF_8_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Reads a whole file. `None` if it has more than `max_bytes`.
 pub fn read(path: &Path, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
@@ -24,16 +24,22 @@ pub fn read_from(source: impl Read, max_bytes: u64) -> io::Result<Option<Vec<u8>
 /// Removes a byte order mark, and converts the UTF-16 that it announces, as Windows PowerShell writes
 /// it. Other bytes stay as they are, so the result can be invalid UTF-8.
 pub fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    match UTF_8.decode(bytes) {
-        (Cow::Owned(text), _, false) => text.into_bytes().into(),
-        _ => bytes.trim_prefix("\u{feff}".as_bytes()).into(),
-    }
+    let converted = match bytes {
+        [0xff, 0xfe, units @ ..] => String::from_utf16le(units),
+        [0xfe, 0xff, units @ ..] => String::from_utf16be(units),
+        _ => return bytes.trim_prefix(UTF_8_MARK).into(),
+    };
+    converted.map_or(bytes.into(), |text| text.into_bytes().into())
 }
 
 /// Like [`to_utf8`], with U+FFFD for each invalid byte. A comment in Latin-1 then does no harm, but the
 /// caller must refuse that character where it matters.
 pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    UTF_8.decode(bytes).0
+    match bytes {
+        [0xff, 0xfe, units @ ..] => String::from_utf16le_lossy(units).into(),
+        [0xfe, 0xff, units @ ..] => String::from_utf16be_lossy(units).into(),
+        _ => String::from_utf8_lossy(bytes.trim_prefix(UTF_8_MARK)),
+    }
 }
 
 /// `text` as different programs save it.
