@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use oncegate_core::BoxError;
 use tokio::time::{sleep, timeout};
 use zookeeper_client::CreateMode;
@@ -10,7 +11,6 @@ use crate::{
     session::{
         client::Client,
         error::OpenError,
-        join::join_all,
         request_error::{RequestError, ServerError},
         strays::visit,
     },
@@ -69,7 +69,7 @@ impl RootSession {
         while let Some(level) = levels.last().filter(|level| !level.is_empty()) {
             let mut next = Vec::new();
             for group in level.chunks(GROUP) {
-                let lists = group.iter().map(|path| Box::pin(client.children(path))).collect();
+                let lists = group.iter().map(|path| client.children(path));
                 for (path, names) in group.iter().zip(join_all(lists).await) {
                     next.extend(names?.iter().flatten().map(|name| format!("{path}/{name}")));
                 }
@@ -77,7 +77,7 @@ impl RootSession {
             levels.push(next);
         }
         for group in levels.iter().rev().flat_map(|level| level.chunks(GROUP)) {
-            let deletions = group.iter().map(|path| Box::pin(client.delete(path))).collect();
+            let deletions = group.iter().map(|path| client.delete(path));
             let mut errors = join_all(deletions).await.into_iter().filter_map(Result::err);
             // The servers delete empty containers and the nodes of ended sessions themselves.
             if let Some(error) = errors.find(|it| !it.is_refused_with(&ServerError::NoNode)) {

@@ -1,5 +1,6 @@
 //! Counts and measures keys by the `Stat`s of their nodes, so that no response is transferred.
 
+use futures_util::future::join_all;
 use oncegate_core::domain::KeyId;
 use zookeeper_client::Stat;
 
@@ -10,7 +11,7 @@ use super::{
 use crate::{
     bulk::Shards,
     paths::Layout,
-    session::{client::Client, join::join_all, request_error::RequestError},
+    session::{client::Client, request_error::RequestError},
 };
 
 /// Leaves most of a session's requests in flight to payments.
@@ -82,7 +83,7 @@ impl Reader<'_> {
     ) -> Result<Vec<f64>, RequestError> {
         let mut values = Vec::with_capacity(paths.len());
         for paths in paths.chunks(READS_AT_ONCE) {
-            let reads = paths.iter().map(|path| Box::pin(self.client.exists(path))).collect();
+            let reads = paths.iter().map(|path| self.client.exists(path));
             for stat in join_all(reads).await {
                 values.push(value(stat?));
             }

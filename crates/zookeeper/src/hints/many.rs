@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use futures_util::future::join_all;
 use oncegate_core::domain::KeyId;
 use oncegate_ledger::{
     Entry, KeyState, LedgerError,
@@ -13,7 +14,7 @@ use crate::{
     bulk::{KeyNodes, Keys},
     core::Core,
     entry::entry_of,
-    session::{Session, join::join_all, reads::Read as NodeRead, request_error::RequestError},
+    session::{Session, reads::Read as NodeRead, request_error::RequestError},
 };
 
 /// `None` if the key is absent.
@@ -25,14 +26,13 @@ pub(crate) async fn read(core: &Arc<Core>, session: &Session, keys: &[KeyId]) ->
     let mut clear = read_clear(core, session, keys).await.unwrap_or_default();
     let reads = keys.iter().map(|key| {
         let clear = clear.remove(key);
-        Box::pin(async move {
+        async move {
             match clear {
                 Some(read) => read,
                 None => super::read(core, session, *key).await,
             }
-        })
+        }
     });
-    let reads = reads.collect();
     join_all(reads).await
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use oncegate_core::domain::{Intent, KeyId};
 use oncegate_ledger::codec::Stored;
 
@@ -12,7 +13,6 @@ use crate::{
     pause::Pauses,
     session::{
         Session,
-        join::join_all,
         reads::{Content, Read},
         request_error::RequestError,
     },
@@ -51,7 +51,7 @@ pub(crate) async fn add(core: &Arc<Core>, session: &Session, keys: &[KeyId]) -> 
     let mut added = Vec::new();
     for batch in keys.chunks(BATCH) {
         let missing = without_hint(core, session, batch).await;
-        let finds = missing.iter().map(|key| Box::pin(find(core, session, *key))).collect();
+        let finds = missing.iter().map(|key| find(core, session, *key));
         for (key, found) in missing.iter().zip(join_all(finds).await) {
             match found {
                 Ok(intent) => added.extend(intent.filter(|it| !it.origin.is_alias())),

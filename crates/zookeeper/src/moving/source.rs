@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use oncegate_core::{
     BoxError,
     domain::{FencingToken, KeyId},
@@ -25,7 +26,7 @@ use crate::{
         body, decode,
         moved::{Moved, MovedError, MovedNode},
     },
-    session::{client::Node, error::OpenError, join::join_all},
+    session::{client::Node, error::OpenError},
 };
 
 pub(super) struct Export {
@@ -161,8 +162,8 @@ impl Export {
                 });
                 let read = read.await.map_err(|error| site.failed(&error))?.unwrap_or_default();
                 ids.drain(..read.len());
-                let reads = read.into_iter().map(|nodes| Box::pin(read_key(site, nodes)));
-                for key in join_all(reads.collect()).await {
+                let reads = read.into_iter().map(|nodes| read_key(site, nodes));
+                for key in join_all(reads).await {
                     self.pending.extend(key?);
                 }
                 self.in_ensemble.extend(self.pending.iter().map(|key| key.id));

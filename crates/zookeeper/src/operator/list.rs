@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use futures_util::future::join_all;
 use oncegate_core::domain::KeyId;
 use oncegate_ledger::{Entry, KeyState, LedgerError, ListError, Page, Query, codec::Stored};
 
@@ -17,7 +18,7 @@ use crate::{
     hints,
     paths::Layout,
     records::{self, list::Moved},
-    session::{Session, join::join_all},
+    session::Session,
 };
 
 /// How many keys one page may read. Keys that the query leaves out cost a read, too.
@@ -182,7 +183,7 @@ impl Listing<'_> {
             }
         }
         for batch in unclear.chunks(BATCH) {
-            let reads = batch.iter().map(|key| Box::pin(read_noted(core, session, *key))).collect();
+            let reads = batch.iter().map(|key| read_noted(core, session, *key));
             found.extend(batch.iter().copied().zip(join_all(reads).await));
         }
         Ok(found)

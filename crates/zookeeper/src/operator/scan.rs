@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use oncegate_core::domain::KeyId;
 use oncegate_ledger::{Entry, KeyState, LedgerError, ListError, Page, Query, codec::Stored};
 
@@ -17,7 +18,7 @@ use crate::{
     hints,
     paths::Layout,
     records,
-    session::{Session, join::join_all},
+    session::Session,
 };
 
 /// Intents that are read at once. Requests share the session, and wait behind them.
@@ -125,7 +126,7 @@ async fn read_nodes(
     }
     // Only the state of an intent depends on the key's lock.
     for batch in intents.chunks(BATCH) {
-        let reads = batch.iter().map(|key| Box::pin(read_entry(core, session, *key))).collect();
+        let reads = batch.iter().map(|key| read_entry(core, session, *key));
         for (key, entry) in batch.iter().zip(join_all(reads).await) {
             match entry {
                 Ok(entry) => page.entries.extend(entry),

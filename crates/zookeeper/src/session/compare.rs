@@ -6,6 +6,7 @@
 
 use std::slice;
 
+use futures_util::future::join_all;
 use oncegate_core::{domain::random_id, telemetry::ensemble::OperationMetrics};
 use oncegate_ledger::Server;
 use zookeeper_client::CreateMode;
@@ -13,7 +14,6 @@ use zookeeper_client::CreateMode;
 use super::{
     client::Client,
     connect::connect,
-    join::join_all,
     request_error::{RequestError, ServerError},
 };
 use crate::{settings::Settings, tls::Tls};
@@ -34,10 +34,10 @@ pub(super) async fn ensembles<'a>(
 ) -> Option<Vec<Vec<&'a Server>>> {
     let mut opening = Vec::new();
     for server in servers.iter().copied() {
-        opening.push(Box::pin(async move {
+        opening.push(async move {
             let session = connect(settings, slice::from_ref(&server.address), tls).await.ok()?;
             Some((server, Client::new(session.link, session.acls, OperationMetrics::new())))
-        }));
+        });
     }
     let mut sessions: Vec<_> = join_all(opening).await.into_iter().flatten().collect();
     let mut ensembles = Vec::new();

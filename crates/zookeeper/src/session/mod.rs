@@ -13,7 +13,6 @@ mod heartbeats;
 pub(super) mod history;
 pub(super) mod id;
 mod invariants;
-pub(super) mod join;
 pub(super) mod kdc;
 mod kerberos;
 pub(super) mod lease;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_ledger::Ledger;
 use tokio::time::sleep;
@@ -11,7 +12,7 @@ use super::harness::{TICK, new_root, open, settings_with};
 use crate::{
     ZooKeeper,
     memory::{Fault, Servers},
-    session::{join::join_all, prepare::create},
+    session::prepare::create,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -33,7 +34,7 @@ async fn only_witnesses_that_were_idle_for_a_month_are_deleted() {
     let (core, session) = (&ledger.core, ledger.core.sessions.any().unwrap());
     let client = &session.client;
     let paths: Vec<_> = (0..299).map(|number| core.layout.witness(number)).collect();
-    let created = join_all(paths.iter().map(|path| Box::pin(create(client, path))).collect()).await;
+    let created = join_all(paths.iter().map(|path| create(client, path))).await;
     assert!(created.iter().all(Result::is_ok));
 
     for (days, expected) in [(29, 300..=300), (2, 256..=257)] {

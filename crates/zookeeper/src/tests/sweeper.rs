@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::domain::{AttemptId, Cause, Clock, KeyId, Timestamp};
 use oncegate_ledger::{
@@ -20,7 +21,6 @@ use crate::{
     hints::search::search,
     memory::{Fault, Servers},
     record_store::{Pace, memory::Memory},
-    session::join::join_all,
     sweep,
 };
 
@@ -203,7 +203,7 @@ async fn odd_keys_do_not_hold_up_the_others(ledger: &Arc<ZooKeeper>) {
     sweep::pass(&ledger.core, &session).await.unwrap();
 
     let shards: Vec<_> = (0..256).map(|it| ledger.core.layout.shard(it)).collect();
-    let lists = join_all(shards.iter().map(|it| Box::pin(session.client.children(it))).collect());
+    let lists = join_all(shards.iter().map(|it| session.client.children(it)));
     assert_eq!(lists.await.into_iter().map(|it| it.unwrap().unwrap().len()).sum::<usize>(), 2);
     assert_eq!(session.client.children(&paths(0).node).await.unwrap().unwrap().len(), 2);
     assert_eq!(session.client.children(&paths(1).node).await.unwrap().unwrap(), ["note"]);

@@ -16,6 +16,7 @@ use std::{
     sync::Arc,
 };
 
+use futures_util::future::join_all;
 use oncegate_core::{boxed, in_process, telemetry::ensemble::Operation};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
@@ -29,7 +30,6 @@ use zookeeper_client::MultiWriteResult;
 use self::size::{FIRST_BYTES, GroupSize};
 pub(super) use self::transactor::{Servers, Transactor};
 use super::{
-    join::join_all,
     limits::{MIN_BYTES, Proven, REQUEST_TIMEOUT},
     op::{self, Op},
     request_error::{Closed, Overdue, RequestError},
@@ -241,11 +241,11 @@ async fn settle(mut steps: Vec<Step>, servers: &impl Transactor, size: &GroupSiz
     let (length, mut parts) = (steps.len().div_ceil(MAX_PARTS), Vec::new());
     while !steps.is_empty() {
         let mut part: Vec<Step> = steps.drain(..length.min(steps.len())).collect();
-        parts.push(Box::pin(async move {
+        parts.push(async move {
             while !part.is_empty() {
                 part = apply_once(part, servers, size).await;
             }
-        }));
+        });
     }
     join_all(parts).await;
 }

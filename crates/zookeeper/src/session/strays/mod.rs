@@ -13,6 +13,7 @@ mod tests;
 
 use std::{slice, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use oncegate_core::telemetry::ensemble::OperationMetrics;
 use oncegate_ledger::{BoxFuture, Server, frozen};
 use parking_lot::Mutex;
@@ -32,7 +33,6 @@ use super::{
     connect::{Connected, connect, connect_screened},
     error::OpenError,
     id,
-    join::join_all,
     link::{
         lookup_time,
         screen::{Arrival, Membership, Screen},
@@ -258,14 +258,14 @@ impl Strays {
         let limit = SUSPECT_TIMEOUT + lookup_time(&settings.ensemble);
         let mut reads = Vec::new();
         for address in addresses {
-            reads.push(Box::pin(timeout(limit, async move {
+            reads.push(timeout(limit, async move {
                 let session =
                     connect(settings, slice::from_ref(&address), tls.as_ref()).await.ok()?;
                 let client = Client::new(session.link, session.acls, OperationMetrics::new());
                 let found = id::read(&client, &Layout::new(&settings.ensemble.root)).await.ok()?;
                 let own = settings.key_rules.id.required.or(settings.key_rules.id.opened());
                 Some((address, found.is_some() && (own.is_none() || found == own)))
-            })));
+            }));
         }
         join_all(reads).await.into_iter().flatten().flatten().collect()
     }
