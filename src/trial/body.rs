@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use bytes::Bytes;
 use http::{HeaderName, Request, header::CONTENT_TYPE};
-use oncegate_core::domain::{Recipe, Subject};
+use oncegate_core::domain::{Ignored, Recipe, Subject};
 
 use super::names::shown;
 
@@ -76,7 +76,7 @@ pub(super) fn fields(place: &str, text: &[u8]) -> Fields {
 
 pub(super) fn form(request: &Request<Bytes>) -> Option<Fields> {
     let is_form = content_type(request).to_ascii_lowercase().contains("x-www-form-urlencoded");
-    is_form.then(|| fields(Recipe::FORM, request.body()))
+    is_form.then(|| fields(Ignored::FORM, request.body()))
 }
 
 /// Each value begins with the rest of its part's headers.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Request, header::CONTENT_TYPE};
-use oncegate_core::domain::{BodyMode, Recipe};
+use oncegate_core::domain::{BodyMode, Ignored, Recipe};
 
 use super::{
     body::{boundary, content_type, is_read},
@@ -50,7 +50,7 @@ pub(super) fn remedy(recipe: &Recipe, request: &Request<Bytes>) -> String {
                 Look for text before the first part or after the last."
             .to_owned();
     }
-    let ignores_fields = recipe.ignored.iter().any(|it| !it.starts_with(Recipe::QUERY));
+    let ignores_fields = recipe.ignored.iter().any(Ignored::is_in_body);
     let mode = match recipe.mode {
         BodyMode::Multipart | BodyMode::None => "",
         BodyMode::Raw if !ignores_fields => "Write `fingerprint.body: multipart`. ",

@@ -1,6 +1,6 @@
 //! Says what `keyless` compares in a request, and whether that tells two loaded pages apart.
 
-use oncegate_core::domain::{BodyMode, Json, Recipe, without_bom};
+use oncegate_core::domain::{BodyMode, Ignored, Json, Recipe, without_bom};
 use oncegate_tower::idempotency::identify::KeyKind;
 
 use super::{
@@ -109,8 +109,8 @@ fn pages(sent: &Routed<'_>) -> Option<String> {
 pub(super) fn page_tokens(sent: &Routed<'_>) -> Vec<Part> {
     let Some(recipe) = &sent.recipe() else { return Vec::new() };
     let mut fields =
-        body::fields(Recipe::QUERY, sent.request.uri().query().unwrap_or("").as_bytes());
-    fields.retain(|name, _| recipe.ignored.iter().all(|ignored| ignored != name));
+        body::fields(Ignored::QUERY, sent.request.uri().query().unwrap_or("").as_bytes());
+    fields.retain(|name, _| !recipe.ignores(name));
     fields.extend(compared(sent).unwrap_or_default());
     fields.retain(|name, values| values.iter().any(|value| is_token(name, value)));
     let mut tokens: Vec<_> = fields.into_keys().map(Part::Field).collect();
@@ -132,7 +132,7 @@ fn json(sent: &Routed<'_>) -> Option<Json> {
 
 /// Collects the tokens below `pointer`. The parser has limited the depth.
 fn find_tokens(json: &Json, pointer: &mut String, recipe: &Recipe, tokens: &mut Vec<Part>) {
-    if tokens.len() >= MAX_FIELDS || recipe.ignored.iter().any(|ignored| ignored == pointer) {
+    if tokens.len() >= MAX_FIELDS || recipe.ignores(pointer) {
         return;
     }
     let children: Vec<_> = match json {
@@ -182,15 +182,13 @@ fn is_random(value: &str) -> bool {
 fn compared(sent: &Routed<'_>) -> Option<Fields> {
     let recipe = &sent.recipe()?;
     let mut fields = body::multipart(&sent.request).or_else(|| body::form(&sent.request))?;
-    fields.retain(|name, _| {
-        recipe.mode != BodyMode::None && recipe.ignored.iter().all(|ignored| ignored != name)
-    });
+    fields.retain(|name, _| recipe.mode != BodyMode::None && !recipe.ignores(name));
     Some(fields)
 }
 
 fn not_ignored(sent: &Routed<'_>) -> Option<String> {
     body::boundary(&sent.request)?;
-    let ignored = sent.rules?.recipe.ignored.iter().filter(|it| !it.starts_with(Recipe::QUERY));
+    let ignored = sent.rules?.recipe.ignored.iter().filter(|it| it.is_in_body());
     let ignored: Vec<_> = ignored.map(|name| format!("`{name}`")).collect();
     (!ignored.is_empty()).then(|| {
         format!(

@@ -7,7 +7,9 @@ use http::{
     HeaderName, Request,
     header::{AUTHORIZATION, CONTENT_LENGTH, HOST},
 };
-use oncegate_core::domain::{BodyMode, Caller, CallerRule, Json, Recipe, ScopePart, without_bom};
+use oncegate_core::domain::{
+    BodyMode, Caller, CallerRule, Ignored, Json, Recipe, ScopePart, without_bom,
+};
 use oncegate_tower::idempotency::{Protection, identify::KeyKind};
 
 use super::{
@@ -73,7 +75,7 @@ pub(super) fn of_content(recipe: &Arc<Recipe>, sent: [&Routed<'_>; 2]) -> Parts 
     let mut parts: Vec<_> = head.into_iter().filter(|it| it.1).map(|it| it.0).collect();
     if one.uri().query() != other.uri().query() {
         let queries = requests
-            .map(|it| body::fields(Recipe::QUERY, it.uri().query().unwrap_or("").as_bytes()));
+            .map(|it| body::fields(Ignored::QUERY, it.uri().query().unwrap_or("").as_bytes()));
         let spelling = Part::Other("the spelling of the query");
         parts.extend(counted(recipe, unequal(&queries), Some(spelling)));
     }
@@ -119,8 +121,7 @@ fn counted(recipe: &Recipe, names: Vec<String>, spelling: Option<Part>) -> Vec<P
     if names.is_empty() {
         return spelling.into_iter().collect();
     }
-    let names =
-        names.into_iter().filter(|name| recipe.ignored.iter().all(|ignored| ignored != name));
+    let names = names.into_iter().filter(|name| !recipe.ignores(name));
     names.map(Part::Field).collect()
 }
 
@@ -134,7 +135,7 @@ fn json(request: &Request<Bytes>) -> Option<Json> {
 
 /// Collects the values below `pointer` that differ. The parser has limited the depth.
 fn walk(values: [Option<&Json>; 2], pointer: &mut String, recipe: &Recipe, found: &mut Parts) {
-    if recipe.ignored.iter().any(|ignored| ignored == pointer) {
+    if recipe.ignores(pointer) {
         return;
     }
     let length = pointer.len();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::HeaderName;
 use oncegate_core::{
-    domain::Recipe,
+    domain::{Ignored, Recipe},
     settings::{Measure, Words},
     tls,
 };
@@ -175,7 +175,7 @@ fn protection(rules: &Protection, section: &mut Value) {
 }
 
 fn fingerprint(recipe: &Recipe, section: &mut Value) {
-    let ignored = &recipe.ignored;
+    let ignored: Vec<_> = recipe.ignored.iter().map(Ignored::as_str).collect();
     section["ignore"] =
         json!((section["body"] == "json" || !ignored.is_empty()).then_some(ignored));
     section["headers"] = strings(&recipe.headers);

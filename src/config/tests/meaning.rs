@@ -119,7 +119,8 @@ fn each_word_of_each_choice_means_what_it_says() {
     assert_eq!(body("body: none"), BodyMode::None);
     assert_eq!(body("body: json"), BodyMode::Json);
     let ignoring = with_rules("fingerprint: { body: json, ignore: ['query:t', /a, /b~0c] }");
-    assert_eq!(ignoring.recipe.ignored, ["/a", "/b~0c", "query:t"]);
+    let ignored: Vec<_> = ignoring.recipe.ignored.iter().map(ToString::to_string).collect();
+    assert_eq!(ignored, ["/a", "/b~0c", "query:t"]);
 
     let week = with_rules("retention: { unknown: 7d }").policy.retention;
     assert_eq!(week, Retention { completed: DAY, unknown: Some(7 * DAY) });

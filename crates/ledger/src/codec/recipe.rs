@@ -3,7 +3,7 @@
 //! Each value has it, and its JSON is hashed into the key rule of `keyless`.
 
 use http::HeaderName;
-use oncegate_core::domain::{BodyMode, Recipe};
+use oncegate_core::domain::{BodyMode, Ignored, Recipe};
 use serde::{Deserialize, Serialize};
 
 use super::{DecodeError, head::header_name};
@@ -52,7 +52,7 @@ impl<'a> StoredRecipe<'a> {
             (BodyMode::Json, true) => Body::Json { ignore: Vec::new() },
             (mode, false) => {
                 let name = LISTED_MODES.iter().find(|row| row.1 == mode).map(|row| row.0);
-                let parts = recipe.ignored.iter().map(String::as_str);
+                let parts = recipe.ignored.iter().map(Ignored::as_str);
                 Body::Json { ignore: name.into_iter().chain(parts).collect() }
             }
         };
@@ -80,7 +80,7 @@ impl<'a> StoredRecipe<'a> {
                 }
             }
         };
-        let ignored = ignored.iter().map(|&part| part.to_owned()).collect();
+        let ignored = ignored.iter().map(|&part| Ignored::new(part.to_owned())).collect();
         let headers = headers.into_iter().map(header_name).collect::<Result<_, _>>()?;
         Ok(Recipe { version, mode, ignored, headers, authority })
     }

@@ -59,9 +59,7 @@ pub(super) const MAX_JSON_AT_ONCE: usize = 16 * 1024;
 fn max_at_once(recipe: &Recipe) -> usize {
     match recipe.mode {
         BodyMode::None => usize::MAX,
-        BodyMode::Raw if recipe.ignored.iter().any(|it| it.starts_with(Recipe::FORM)) => {
-            MAX_JSON_AT_ONCE
-        }
+        BodyMode::Raw if recipe.ignored.iter().any(|it| it.field().is_some()) => MAX_JSON_AT_ONCE,
         BodyMode::Raw => 256 * 1024,
         BodyMode::Json | BodyMode::Form | BodyMode::Multipart => MAX_JSON_AT_ONCE,
     }

@@ -4,7 +4,7 @@ use http::{HeaderMap, header::CONTENT_ENCODING};
 
 use super::{
     super::digest::Digest,
-    BodyMode, Recipe,
+    BodyMode, Ignored, Recipe,
     form::{self, Form},
     json,
     multipart::Multipart,
@@ -32,7 +32,7 @@ pub(super) fn count(
     // A compressed body is not unpacked, because a few bytes can become gigabytes.
     let readable = !headers.contains_key(CONTENT_ENCODING);
     let (is_strict, is_stricter) = (recipe.version >= 2, recipe.version >= Recipe::STRICTER);
-    let kept = form::without(body, &recipe.ignored_in(Recipe::FORM));
+    let kept = form::without(body, &recipe.ignored_names(Ignored::field));
     let body = kept.as_deref().filter(|_| readable && form::is_declared(headers)).unwrap_or(body);
     match recipe.mode {
         BodyMode::None => {

@@ -2,7 +2,7 @@
 
 use http::header::{AUTHORIZATION, COOKIE};
 use oncegate_core::{
-    domain::{BodyMode, CallerRule, Identity, Recipe, Role},
+    domain::{BodyMode, CallerRule, Identity, Ignored, Recipe, Role},
     settings::{Field, Shape, Text, Value, forms::HEADERS},
 };
 
@@ -128,7 +128,8 @@ fn read_ignored<'a>(item: &Value<'a>, facts: &Facts<'_>) -> Option<&'a str> {
     if text.starts_with('/') {
         return item.pointer("/meta/sent_at");
     }
-    let Some(name) = text.strip_prefix(Recipe::QUERY).or(text.strip_prefix(Recipe::FORM)) else {
+    let part = Ignored::new(text.to_owned());
+    let Some(name) = part.parameter().or(part.field()) else {
         let right = "write a JSON pointer like `/meta/sent_at`, `query:NAME` or `form:NAME`";
         return item.is_not("is not a part of a request", right);
     };

@@ -3,14 +3,14 @@
 use proptest::prelude::*;
 use serde_json::Value;
 
-use super::{Json, canonical, is_json_pointer, order};
+use super::{Ignored, Json, canonical, is_json_pointer, order};
 
 fn text(body: &str) -> Option<String> {
     without(body, &[])
 }
 
 fn without(body: &str, ignore: &[&str]) -> Option<String> {
-    let ignore: Vec<String> = ignore.iter().map(|&pointer| pointer.to_owned()).collect();
+    let ignore: Vec<_> = ignore.iter().map(|&pointer| Ignored::new(pointer.to_owned())).collect();
     let canonical = canonical(body.as_bytes(), &ignore)?;
     Some(String::from_utf8(canonical).unwrap())
 }

@@ -51,7 +51,7 @@ impl RouteWarnings<'_, '_> {
                  follow docs/use-cases/requests-without-a-key.md#change-what-it-compares",
             );
         }
-        if rules.recipe.ignored.iter().any(|it| is_csrf_token(it)) {
+        if rules.recipe.ignored.iter().any(|it| is_csrf_token(it.as_str())) {
             self.warn(
                 Name::KeylessCsrf,
                 &["fingerprint", "ignore"],

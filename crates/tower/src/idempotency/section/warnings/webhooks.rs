@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use oncegate_core::{
-    domain::{KeySources, Recipe},
+    domain::{Ignored, KeySources},
     settings::Name,
 };
 use oncegate_ledger::Takeover;
@@ -24,9 +24,7 @@ impl RouteWarnings<'_, '_> {
                  looks up the current state and acts only on a change",
             );
         }
-        if rules.is_unverified()
-            && rules.recipe.ignored.iter().any(|it| !it.starts_with(Recipe::QUERY))
-        {
+        if rules.is_unverified() && rules.recipe.ignored.iter().any(Ignored::is_in_body) {
             self.warn(
                 Name::IgnoreUnused,
                 &["fingerprint", "ignore"],

@@ -1,6 +1,6 @@
 //! Terms about keys and fingerprints.
 
-use oncegate_core::domain::{KeyPart, KeySource, Presence, Recipe};
+use oncegate_core::domain::{Ignored, KeyPart, KeySource, Presence};
 
 use crate::{
     idempotency::section::conflicts::{
@@ -81,7 +81,7 @@ pub(crate) const FINGERPRINT_HEADER: Term = This(|_, _| true);
 pub(crate) const IGNORED_POINTER: Term = This(|_, text| text.starts_with('/'));
 
 /// A `form:NAME` in `fingerprint.ignore`.
-pub(crate) const IGNORED_FIELD: Term = This(|_, text| text.starts_with(Recipe::FORM));
+pub(crate) const IGNORED_FIELD: Term = This(|_, text| text.starts_with(Ignored::FORM));
 
 /// `fingerprint.ignore`, or `fingerprint.body: none`.
 pub(crate) const PARTIAL_FINGERPRINT: Term = Each(|facts| {
