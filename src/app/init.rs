@@ -52,7 +52,6 @@ pub(super) async fn open(
     }
     let creates_file = if_missing == IfMissing::Create && !is_hot_restart;
     let plan = Plan { ledger: &ledger, creates_file, ..config.plan() };
-    plan.refuse_new(&config.invisible).await?;
     plan.open(gateway, if_in_use).await
 }
 

@@ -46,13 +46,12 @@ pub(super) fn init(arguments: &Init) -> Exit {
 }
 
 pub(super) fn check(file: &Path, api: &OpenApi) -> Exit {
-    // systemd sets this for `ExecReload`. The running gateway knows which invisible characters are new.
+    // systemd sets this for `ExecReload`.
     let loaded =
         Setup::load(file, &ProcessEnvironment).and_then(|setup| match env::var("MAINPID") {
-            Err(_unset) => setup.strict(),
-            Ok(gateway) if runs_this_binary(&gateway) => setup.without_dangers(),
             // An older gateway accepts the dangers, and its reload may be an emergency.
-            Ok(_) => Ok(setup),
+            Ok(gateway) if !runs_this_binary(&gateway) => Ok(setup),
+            Ok(_) | Err(_) => setup.without_dangers(),
         });
     say(io::stdout(), config::Report::of(file, &loaded).text);
     let Ok(loaded) = loaded else { return Exit::Usage };

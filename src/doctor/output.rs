@@ -22,11 +22,8 @@ pub(crate) fn report(findings: &[Finding]) -> Report {
 
 /// The finding about a valid configuration file.
 pub(crate) fn configuration(file: &Path, setup: &Setup) -> Finding {
-    let Setup { warnings, dangers, invisible, .. } = setup;
+    let Setup { warnings, dangers, .. } = setup;
     let file = file.display();
-    if let Some(error) = invisible.first().map(|it| &it.error) {
-        return Finding::fail("configuration", format!("{}: {}", error.field(), error.text()));
-    }
     if !dangers.is_empty() {
         // It is no failure, because older gateways may be running with this file.
         let mut detail = format!("a start or a reload refuses {file}: see `oncegate check`");

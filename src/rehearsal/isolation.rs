@@ -48,8 +48,6 @@ pub(super) fn isolated(
     let applies = |field: &str| !REPLACED.iter().any(|section| field.starts_with(section));
     setup.warnings.retain(|warning| applies(warning.field()));
     setup.dangers.retain(|danger| applies(danger.error.field()));
-    // A new ledger would refuse these, although the real one can have them. Each is a warning, too.
-    setup.invisible.clear();
     setup.is_in_deployment = false;
 
     let config = &mut setup.config;

@@ -1,4 +1,4 @@
-//! A name with an invisible character matches nothing. It is refused, unless it has served before.
+//! A name with an invisible character matches nothing. It is refused, unless `allow` names it.
 
 use oncegate::IdempotencyLayer;
 use oncegate_testing::{Config, Gateway, Home, Upstream, answer, post, run_with};
@@ -37,7 +37,11 @@ async fn check_refuses_them_in_each_name_and_pointer() {
             "{name}: {text}"
         );
     }
-    assert!(!command("doctor", &home, &[]).await.0);
+    let (_, text) = command("doctor", &home, &[]).await;
+    assert!(
+        text.contains("a start or a reload refuses") && text.contains("[invisible-character]"),
+        "{text}"
+    );
 
     home.write(&config.top("log:\n  level:\u{a0}info"));
     assert!(command("check", &home, &[]).await.1.contains("a no-break space follows"));
@@ -71,7 +75,7 @@ async fn a_message_a_claim_or_a_file_can_have_them() {
 }
 
 #[tokio::test]
-async fn a_start_or_a_reload_refuses_new_ones() {
+async fn a_start_or_a_reload_refuses_them() {
     let api = Upstream::start();
     let sound = Config::to(api.address).durable();
     let flawed = sound.clone().rules("required: false, key: { from: \"/id\u{a0}\" }");
@@ -82,12 +86,12 @@ async fn a_start_or_a_reload_refuses_new_ones() {
 
     for home in [used, Home::new()] {
         let (code, log) = home.fail(&flawed).await;
-        assert!(code == 1 && log.contains("U+00A0"), "{log}");
+        assert!(code == 2 && log.contains("U+00A0"), "{log}");
     }
 }
 
 #[tokio::test]
-async fn a_file_that_has_served_still_starts_and_reloads() {
+async fn a_file_that_has_served_with_them_needs_allow_and_keeps_its_keys() {
     let api = Upstream::start();
     let config = Config::to(api.address).durable().rules(
         r#"key: { from: ["/id\u200b", "/part\t"] }, fingerprint: { body: json, ignore: ["/sent\u00a0"] }"#,
@@ -97,8 +101,10 @@ async fn a_file_that_has_served_still_starts_and_reloads() {
     assert_eq!(gateway.ask(&request).await.status, 201);
     gateway.kill();
 
-    let gateway = home.start(&config).await;
-    gateway.says("U+200B").await;
+    let (code, log) = home.fail(&config).await;
+    assert!(code == 2 && log.contains("write `invisible-character` into `allow`"), "{log}");
+
+    let gateway = home.start(&config.top(ALLOW)).await;
     assert!(command("check", &home, &[("MAINPID", &gateway.pid().to_string())]).await.0);
     assert_eq!(gateway.reload().await["message"], "configuration reloaded");
     assert!(gateway.ask(&request).await.is_replay());
@@ -106,7 +112,7 @@ async fn a_file_that_has_served_still_starts_and_reloads() {
 }
 
 #[tokio::test]
-async fn the_layer_refuses_only_new_ones() {
+async fn the_layer_refuses_them_unless_they_are_allowed() {
     let home = Home::new();
     let sound = IdempotencyLayer::builder("pay").scope(["x-api-key"]).file(home.ledger());
     sound.init().await.unwrap();
@@ -115,7 +121,14 @@ async fn the_layer_refuses_only_new_ones() {
     for builder in [key.clone(), key.clone().memory(), reference.clone()] {
         assert!(builder.build().await.unwrap_err().to_string().contains("U+200B"));
     }
-    for builder in [key.clone().set("allow", "invisible-character"), key, reference.memory()] {
-        builder.build().await.unwrap().shutdown().await.unwrap();
+    for builder in [key, reference.memory()] {
+        builder
+            .set("allow", "invisible-character")
+            .build()
+            .await
+            .unwrap()
+            .shutdown()
+            .await
+            .unwrap();
     }
 }

@@ -13,7 +13,7 @@ mod verifiers;
 use std::{collections::HashSet, time::Duration};
 
 use oncegate_core::settings::{
-    Findings, Invisible, Name, Shape, Warnings, is_local, source::Source, tree::Node,
+    Findings, Name, Shape, Warnings, is_local, source::Source, tree::Node,
 };
 use oncegate_tower::{common::LedgerKind, message::headers::TrustedProxies};
 
@@ -35,9 +35,9 @@ pub(super) fn of(
     tree: &Node,
     source: &Source,
     ssl_mode: Option<&str>,
-) -> (Findings, Vec<Invisible>) {
+) -> Findings {
     let mut warnings = Warnings::new(tree, source);
-    let invisible = warnings.invisible(&Shape::Section(fields::FILE));
+    warnings.invisible(&Shape::Section(fields::FILE));
     warnings.bare_references(&Shape::Section(fields::FILE));
     admin::admin(&mut warnings, config);
     config.plan().warn(&mut warnings, ssl_mode.unwrap_or_default());
@@ -48,7 +48,7 @@ pub(super) fn of(
     routes::routes(&mut warnings, config);
     providers::providers(&mut warnings, config);
     verifiers::verifiers(&mut warnings, config);
-    (warnings.finish(), invisible)
+    warnings.finish()
 }
 
 /// What `check` prints as notes.

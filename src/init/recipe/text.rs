@@ -324,12 +324,12 @@ impl Recipe {
         let text = self.text_in(FirstSite::embedded(Path::new("/var/lib/oncegate")));
         let text =
             format!("{text}key_secret: {STAND_IN_SECRET}\nanswer_secrets: [{STAND_IN_SECRET}]\n");
-        let mut setup = Setup::parse("", text.as_bytes(), environment)?;
-        // Only the finished file needs the user's statements.
-        let dangers = std::mem::take(&mut setup.dangers);
-        setup = setup.strict()?;
-        setup.dangers = dangers;
-        Ok(setup)
+        let setup = Setup::parse("", text.as_bytes(), environment)?;
+        // Only the finished file needs the user's statements, but a pasted answer can be typed again at once.
+        let invisible =
+            setup.dangers.iter().filter(|it| it.usual().name == Name::InvisibleCharacter);
+        let errors: Vec<_> = invisible.map(|it| it.error.clone()).collect();
+        if errors.is_empty() { Ok(setup) } else { Err(errors) }
     }
 
     /// The recipe with `/pay` in place of `/pay,` or `/pay;`. Scripts may pass such a path, so its warning

@@ -58,7 +58,8 @@ pub(super) fn talk(file: &Path, flags: &str, typed: &[&str]) -> (String, Result<
 }
 
 pub(super) fn load(file: &Path) -> Setup {
-    let loaded = Setup::load(file, &WithClientSecret(&BTreeMap::new())).and_then(Setup::strict);
+    let loaded =
+        Setup::load(file, &WithClientSecret(&BTreeMap::new())).and_then(Setup::without_dangers);
     loaded.unwrap_or_else(|errors| panic!("{}", render_errors(&errors)))
 }
 
@@ -161,7 +162,7 @@ fn the_files_of_the_recipes_for_an_own_api_pass_as_they_are() {
              allow: [ledger-memory, ledger-embedded]\nledger: {{ kind: embedded, embedded: {{ durability: memory }} }}\n{recipe}"
         );
         let setup = Setup::parse("", text.as_bytes(), &WithClientSecret(&environment));
-        assert_eq!(setup.and_then(Setup::strict).unwrap().warnings, []);
+        assert_eq!(setup.and_then(Setup::without_dangers).unwrap().warnings, []);
     }
 }
 

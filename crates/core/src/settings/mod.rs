@@ -29,8 +29,6 @@ pub use self::{
     shape::{ALTERNATIVES, FLAGS, Field, IGNORED_PREFIX, Presence, Shape, Text, has_alternatives},
     units::Measure,
     value::{Value, is_name},
-    warnings::{
-        Danger, Fact, Findings, Invisible, Name, Stated, Statement, Subject, Warnings, is_local,
-    },
+    warnings::{Danger, Fact, Findings, Name, Stated, Statement, Subject, Warnings, is_local},
     words::{cite, is_invisible, one_of, visible},
 };

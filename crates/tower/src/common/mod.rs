@@ -1,7 +1,6 @@
 //! The settings that a layer and a gateway both have, and what they build from them.
 
 mod answer_secrets;
-mod invisible;
 mod ledger;
 mod lending;
 mod limits;

@@ -154,7 +154,7 @@ impl Builder {
     ///
     /// A setting is invalid, the store is unavailable or refuses, or it lacks the ledger with that id.
     pub async fn init(&self) -> Result<(), Error> {
-        let backend = self.options.read(&self.name)?.0.plan().backend();
+        let backend = self.options.read(&self.name)?.plan().backend();
         if !backend.is_durable() {
             return Ok(());
         }
@@ -170,8 +170,7 @@ impl Builder {
     /// have another name, scope, key header or secret, because their retries would run again. See
     /// [`rebind`](Self::rebind).
     pub async fn build(self) -> Result<IdempotencyLayer, Error> {
-        let (settings, invisible) = self.options.read(&self.name)?;
-        settings.plan().refuse_new(&invisible).await.map_err(|error| Error::of(&error))?;
+        let settings = self.options.read(&self.name)?;
         IdempotencyLayer::open(&settings, &Surroundings::REAL).await
     }
 
@@ -198,7 +197,7 @@ impl Builder {
     }
 
     async fn replace_rules(&self, is_forced: bool) -> Result<(), Error> {
-        let (settings, _) = self.options.read(&self.name)?;
+        let settings = self.options.read(&self.name)?;
         let plan = settings.plan();
         let (backend, rules) = (plan.backend(), plan.agreement());
         let inventory = backend.inventory().await.map_err(|error| Error::of(&error))?;

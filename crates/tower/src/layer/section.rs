@@ -164,7 +164,7 @@ mod tests {
             (with_callers.set("idempotency.circuit_breaker", false), false),
             (layer.set("idempotency.scope", "none").set("allow", "scope-none"), false),
         ] {
-            let (settings, _) = builder.options.read(&builder.name).unwrap();
+            let settings = builder.options.read(&builder.name).unwrap();
             assert_eq!(settings.protection().circuit_breaker.is_some(), has_breaker);
             assert_eq!(settings.drain_timeout.as_secs(), 40);
         }

@@ -19,7 +19,7 @@ impl Builder {
         around: &Surroundings<'_>,
         adjust: impl FnOnce(&mut Protection),
     ) -> Result<IdempotencyLayer, Error> {
-        let (mut settings, _) = self.options.read(&self.name)?;
+        let mut settings = self.options.read(&self.name)?;
         adjust(&mut settings.route.1);
         IdempotencyLayer::open(&settings, around).await
     }
@@ -32,7 +32,7 @@ impl Builder {
         gateway: &str,
         adjust: impl FnOnce(&mut Protection),
     ) -> Result<IdempotencyLayer, Error> {
-        let (mut settings, _) = self.options.read(&self.name)?;
+        let mut settings = self.options.read(&self.name)?;
         adjust(&mut settings.route.1);
         let plan = settings.plan();
         let rules = SharedRules::of(plan.agreement());
@@ -47,7 +47,7 @@ impl Builder {
 
     /// The ledger, for a command.
     pub fn backend_in(&self, around: &Surroundings<'_>) -> Result<Box<dyn Backend>, Error> {
-        let (settings, _) = self.options.read(&self.name)?;
+        let settings = self.options.read(&self.name)?;
         let plan = settings.plan();
         Ok(plan.construct(plan.new_gateway_id(), around).0)
     }

@@ -15,7 +15,7 @@ use crate::common::Surroundings;
 async fn open_a_month_ago(builder: &Builder) -> IdempotencyLayer {
     let then = Clock::system().wall().before(Duration::from_hours(30 * 24));
     let around = Surroundings { clock: Clock::following_tokio(then), ..Surroundings::REAL };
-    let (settings, _) = builder.options.read(&builder.name).unwrap();
+    let settings = builder.options.read(&builder.name).unwrap();
     IdempotencyLayer::open(&settings, &around).await.unwrap()
 }
 

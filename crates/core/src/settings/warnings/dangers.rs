@@ -97,8 +97,20 @@ impl Warnings<'_> {
 
     /// Like [`Self::refuse`], if the statement holds only for this `subject`.
     pub fn refuse_subject(&mut self, name: Name, subject: &str, path: &[&str], text: &str) {
-        let fact = name.statement().unwrap_or("you accept that");
-        self.refuse_unless(&[(name, fact)], subject, path, text);
+        self.refuse_unless(&[fact_of(name)], subject, path, text);
+    }
+
+    /// Like [`Self::refuse`], for any place in the file, and whatever a route's mode is.
+    pub(super) fn refuse_at(&mut self, name: Name, span: Span, field: &str, text: &str) {
+        self.suspects.push(Suspect {
+            facts: vec![fact_of(name)],
+            subject: Subject::new(None, ""),
+            span,
+            field: field.to_owned(),
+            text: text.to_owned(),
+            is_inactive: false,
+            is_watched: false,
+        });
     }
 
     /// Like [`Self::refuse_subject`], if each of these `facts` makes the setting safe. There must be one.
@@ -203,6 +215,10 @@ impl Warnings<'_> {
         });
         stated.min_by_key(|(rank, ..)| *rank).map(|(_, name, line)| (name, line))
     }
+}
+
+fn fact_of(name: Name) -> Fact {
+    (name, name.statement().unwrap_or("you accept that"))
 }
 
 fn offers(statements: &[Statement]) -> String {

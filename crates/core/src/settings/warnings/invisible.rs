@@ -1,29 +1,18 @@
 //! Finds names and pointers with invisible characters, which text copied from a web page often has.
 //!
-//! Such a name matches nothing. A gateway may be running with it, so the reader of a file only warns, and
-//! each user of the file decides whether to refuse it. Free text, like an API's message or the path of
-//! a file, can need such characters, so it is never refused.
-
-use std::fmt;
+//! Such a name matches nothing, so it is an error. Free text, like an API's message or the path of a file, can
+//! need such characters, so it only gets a warning.
 
 use super::{Name, Warnings};
 use crate::{
     domain::{ClaimValues, Presence},
     settings::{
-        ConfigError, MAX_DIAGNOSTICS, Shape,
+        MAX_DIAGNOSTICS, Shape,
         source::Span,
         tree::{Entry, Kind, Node},
         words::is_invisible,
     },
 };
-
-/// A setting with an invisible character.
-#[derive(Clone)]
-pub struct Invisible {
-    /// It may come from the environment, so messages must not contain it.
-    pub text: String,
-    pub error: ConfigError,
-}
 
 /// What a text of the file is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,44 +27,32 @@ const ANY_TEXT: &str = ".+";
 /// The fields with that pattern that are names all the same.
 const NAMES: [&str; 3] = ["issuer", "audience", "client_id"];
 
-impl fmt::Debug for Invisible {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.error.fmt(f)
-    }
-}
-
 // === impl Warnings ===
 
 impl Warnings<'_> {
-    /// Warns about each such text in a file of this `shape`. Returns those in names, unless the file
-    /// allows them.
-    pub fn invisible(&mut self, shape: &Shape) -> Vec<Invisible> {
-        let mut found = Vec::new();
+    /// Reports such texts in a file of this `shape`.
+    pub fn invisible(&mut self, shape: &Shape) {
+        let mut names = 0;
         texts(self.tree, ("", shape), "", &mut |text, role, span, path| {
             let character = match role {
                 Role::Name => first_invisible(text),
                 Role::Free => stray_invisible(text),
             };
             let Some(character) = character else { return };
-            if found.len() >= MAX_DIAGNOSTICS
-                || self.allowed.takes(Name::InvisibleCharacter.as_str())
-            {
-                return;
-            }
             let message = format!(
                 "has the invisible character U+{:04X}, so it doesn't match what it looks like; type it \
                  again without that character",
                 u32::from(character)
             );
-            self.add(Name::InvisibleCharacter, span, path, &message);
-            if role == Role::Free {
-                return;
+            match role {
+                Role::Free => self.add(Name::InvisibleCharacter, span, path, &message),
+                Role::Name if names < MAX_DIAGNOSTICS => {
+                    names += 1;
+                    self.refuse_at(Name::InvisibleCharacter, span, path, &message);
+                }
+                Role::Name => {}
             }
-            let message = format!("{message} [{}]", Name::InvisibleCharacter.as_str());
-            let error = ConfigError::new(self.source, span, path, &message);
-            found.push(Invisible { text: text.to_owned(), error });
         });
-        found
     }
 }
 

@@ -13,7 +13,6 @@ use std::collections::HashSet;
 use self::{allowed::Allowed, dangers::Suspect};
 pub use self::{
     dangers::{Danger, Fact, Stated, Statement},
-    invisible::Invisible,
     name::Name,
     subject::Subject,
 };

@@ -36,7 +36,7 @@ names! {
     FingerprintsGuessable   "fingerprints-guessable"  "Responses are encrypted, but anyone who can read the ledger can test guesses about requests."
     FormMethod              "form-method"             "A route for a browser's form protects PUT, PATCH or DELETE, but the form arrives as a POST."
     IgnoreUnused            "ignore-unused"           "An item of `fingerprint.ignore` has no effect."
-    InvisibleCharacter      "invisible-character"     "A setting has an invisible character. In a name or a pointer, this is usually an error, unless you allow it."
+    InvisibleCharacter      "invisible-character"     "A setting has an invisible character. In a name or a pointer, this is an error, unless you allow it."
     JwksUnusable            "jwks-unusable"           "The file of `jwks` has no key that can check a signature."
     KeylessBytes            "keyless-bytes"           "`keyless` compares bytes by default, so a retry runs again if its JSON has another order or spacing."
     KeylessCsrf             "keyless-csrf"            "`keyless` ignores a CSRF token, so a buyer's next form can get the response to an earlier one."

@@ -3,13 +3,14 @@
 use super::Name;
 
 /// Each text completes a sentence that begins with "If". The errors about a scope have their own.
-const STATEMENTS: [(Name, &str); 12] = [
+const STATEMENTS: [(Name, &str); 13] = [
     (
         Name::AdminWithoutToken,
         "only operators can reach this address, also through proxies and from this machine",
     ),
     (Name::AuthorizationNotCompared, "users who share a credential never choose the same key"),
     (Name::FormMethod, "no browser sends a form to this route"),
+    (Name::InvisibleCharacter, "the real name has this character, too"),
     (Name::KeylessBytes, "each retry repeats the bytes of its body"),
     (Name::KeylessScope, "the scope or the body always names the payer"),
     (Name::LedgerAuth, "only the gateways can reach these servers"),
