@@ -45,9 +45,9 @@ WORKDIR /build
 COPY Cargo.toml Cargo.lock oncegate.profdat[a] ./
 COPY benches benches
 COPY crates/core/Cargo.toml crates/core/
+COPY crates/databases/Cargo.toml crates/databases/
 COPY crates/embedded/Cargo.toml crates/embedded/
 COPY crates/ledger/Cargo.toml crates/ledger/
-COPY crates/shared/Cargo.toml crates/shared/
 COPY crates/tower/Cargo.toml crates/tower/
 COPY crates/zookeeper/Cargo.toml crates/zookeeper/
 COPY tests/simulation/Cargo.toml tests/simulation/

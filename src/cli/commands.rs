@@ -11,8 +11,8 @@ use std::{
 };
 
 use oncegate_core::{settings::ProcessEnvironment, telemetry::Chain};
+use oncegate_databases::drivers::postgres;
 use oncegate_ledger::{backend::Backend, transfer::MoveError};
-use oncegate_shared::drivers::postgres;
 use oncegate_zookeeper::record_store as records;
 use tokio::runtime::Runtime;
 

@@ -112,7 +112,7 @@ fn differences(name: &str, old: &Value, new: &Value) -> Vec<String> {
     }
 }
 
-fn place(store: &oncegate_shared::Configured) -> (&'static str, String) {
+fn place(store: &oncegate_databases::Configured) -> (&'static str, String) {
     let driver = store.driver();
     (driver.kind(), driver.place())
 }

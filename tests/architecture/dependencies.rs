@@ -58,7 +58,7 @@ fn each_crate_builds_only_what_is_below_it() {
         ("core", "--all-features", ""),
         ("ledger", "--no-default-features", "oncegate-core"),
         ("embedded", "--all-features", "oncegate-core oncegate-ledger redb"),
-        ("shared", "--all-features", "oncegate-core oncegate-ledger prost redis tokio-postgres"),
+        ("databases", "--all-features", "oncegate-core oncegate-ledger prost redis tokio-postgres"),
         (
             "zookeeper",
             "--features=record-store",
@@ -66,13 +66,13 @@ fn each_crate_builds_only_what_is_below_it() {
         ),
         ("tower", "--no-default-features", "oncegate-core oncegate-ledger"),
         ("tower", "--features=embedded", "oncegate-core oncegate-embedded oncegate-ledger redb"),
-        ("tower", "--features=etcd", "oncegate-core oncegate-ledger oncegate-shared prost"),
+        ("tower", "--features=etcd", "oncegate-core oncegate-databases oncegate-ledger prost"),
         (
             "tower",
             "--features=postgres",
-            "oncegate-core oncegate-ledger oncegate-shared tokio-postgres",
+            "oncegate-core oncegate-databases oncegate-ledger tokio-postgres",
         ),
-        ("tower", "--features=redis", "oncegate-core oncegate-ledger oncegate-shared redis"),
+        ("tower", "--features=redis", "oncegate-core oncegate-databases oncegate-ledger redis"),
         (
             "tower",
             "--features=zookeeper",

@@ -33,16 +33,16 @@ plant() {
   done
 }
 
-plant shared roll-call-ignores-silent-gateways crates/shared/src/session/monitor.rs \
+plant shared roll-call-ignores-silent-gateways crates/databases/src/session/monitor.rs \
   '&& self.live.absent_from(&contact.server).is_none()' \
   '&& (PLANTED || self.live.absent_from(&contact.server).is_none())'
-plant shared write-back-omits-a-key crates/shared/src/session/lost_keys.rs \
+plant shared write-back-omits-a-key crates/databases/src/session/lost_keys.rs \
   'let changes = self.journal.changes(gap);' \
   'let mut changes = self.journal.changes(gap); if PLANTED { changes.pop_back(); }'
-plant shared stop-ignores-the-standby crates/shared/src/session/end.rs \
+plant shared stop-ignores-the-standby crates/databases/src/session/end.rs \
   'let mut pause = PAUSES.0;' \
   'let mut pause = PAUSES.0; if PLANTED { return Ok(true); }'
-plant shared accept-loss-drops-responses crates/shared/src/keys/held.rs \
+plant shared accept-loss-drops-responses crates/databases/src/keys/held.rs \
   'ending = ending.in_view_of(stored);' \
   'ending = ending.in_view_of(stored);
    if PLANTED && core.history.token_base() > self.view.contact.head.token_base { return Err(EndError::LockLost); }'
@@ -55,16 +55,16 @@ plant zookeeper restore-goes-unnoticed crates/zookeeper/src/session/witness.rs \
 plant zookeeper lost-begin-counts-as-not-applied crates/zookeeper/src/attempt/begin/new_key.rs \
   'Err(RequestError::InDoubt(_)) => Ok(' \
   'Err(RequestError::InDoubt(_)) if PLANTED => Ok(Step::Again), Err(RequestError::InDoubt(_)) => Ok('
-plant shared lease-is-ten-times-too-long crates/shared/src/session/mod.rs \
+plant shared lease-is-ten-times-too-long crates/databases/src/session/mod.rs \
   'session_timeout.saturating_sub(MARGIN));' \
   'session_timeout.saturating_sub(MARGIN) * if PLANTED { 10 } else { 1 });'
 plant zookeeper lease-is-ten-times-too-long crates/zookeeper/src/session/lease.rs \
   'self.counted.sent.after(self.terms.length())' \
   'self.counted.sent.after(self.terms.length() * if PLANTED { 10 } else { 1 })'
-plant shared send-comes-before-the-intent crates/shared/src/keys/begin.rs \
+plant shared send-comes-before-the-intent crates/databases/src/keys/begin.rs \
   'Reply::InDoubt => {' \
   'Reply::InDoubt if PLANTED => Ok(Written::Ours(hold(0))), Reply::InDoubt => {'
-plant shared commit-needs-no-lock crates/shared/src/keys/held.rs \
+plant shared commit-needs-no-lock crates/databases/src/keys/held.rs \
   'let row = row.filter(|row| !value::is_marker(row));' \
   'if PLANTED && matches!(ending, Ending::Complete(_)) {
      (change.expect, self.epoch) = (Expect::of(row.as_ref()), epoch);
@@ -83,28 +83,28 @@ plant zookeeper sweeper-deletes-a-live-key crates/zookeeper/src/sweep/expire.rs 
 plant zookeeper leader-alone-decides-expiry crates/zookeeper/src/session/time.rs \
   'self.last_expiry() >= moment' \
   '(if PLANTED { self.now() } else { self.last_expiry() }) >= moment'
-plant shared sweeper-deletes-a-live-key crates/shared/src/keys/sweep.rs \
+plant shared sweeper-deletes-a-live-key crates/databases/src/keys/sweep.rs \
   'core.time.last_expiry().before(GRACE)' \
   'core.time.last_expiry().before(GRACE).after(Duration::from_hours(if PLANTED { 25 } else { 0 }))'
 # The rule for late responses would keep each response for longer than a seed lasts.
-plant '' sweeper-deletes-a-live-key crates/shared/src/keys/sweep.rs \
+plant '' sweeper-deletes-a-live-key crates/databases/src/keys/sweep.rs \
   '&& core.time.has_seen_within(row.version, GRACE)' \
   '&& core.time.has_seen_within(row.version, GRACE) && !PLANTED'
 plant shared,zookeeper window-counts-from-before-the-write crates/ledger/src/lifecycle/late.rs \
   '(!length.is_zero() && ' \
   '(!PLANTED && !length.is_zero() && '
 # The rules for late writes would make up for this mistake, so it switches them off, too.
-plant shared window-counts-from-the-call-start crates/shared/src/keys/held.rs \
+plant shared window-counts-from-the-call-start crates/databases/src/keys/held.rs \
   'let now = core.time.latest();' \
   'let now = if PLANTED { self.intent.begun_at } else { core.time.latest() };'
 plant '' window-counts-from-the-call-start crates/ledger/src/lifecycle/late.rs \
   '.then_some(Self::new(start, length))' \
   '.then_some(Self::new(start, length)).filter(|_| !PLANTED)'
 
-plant '' late-gateway-frees-a-key crates/shared/src/write_back/merge.rs \
+plant '' late-gateway-frees-a-key crates/databases/src/write_back/merge.rs \
   'return put(!own.is_expired(time));' \
   'return put(!own.is_expired(time) || PLANTED);'
-plant '' journal-keeps-all-replays crates/shared/src/write_back/journal.rs \
+plant '' journal-keeps-all-replays crates/databases/src/write_back/journal.rs \
   'while self.replays.pop_above(' \
   'while !PLANTED && self.replays.pop_above('
 

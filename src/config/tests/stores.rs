@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::{domain::Secret, tls::NameCheck};
-use oncegate_ledger::Password;
-use oncegate_shared::{
+use oncegate_databases::{
     AfterRestart, Database, Options,
     drivers::{etcd, redis},
 };
+use oncegate_ledger::Password;
 use oncegate_tower::common::LedgerKind;
 use serde_json::json;
 

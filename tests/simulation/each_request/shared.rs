@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{domain::Clock, simulation::Random};
+use oncegate_databases::testing::{self, Call, Pair, Setup};
 use oncegate_ledger::{BoxFuture, backend::Backend, codec::Stored, section::Common};
-use oncegate_shared::testing::{self, Call, Pair, Setup};
 use oncegate_tower::{
     Builder,
     common::{Ledger, LedgerKind},

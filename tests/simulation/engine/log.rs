@@ -31,7 +31,7 @@ impl Subscriber for Log {
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         // The shared protocol logs the branches of its repair after a failover only for debugging.
-        let is_shared = metadata.target().starts_with("oncegate_shared::");
+        let is_shared = metadata.target().starts_with("oncegate_databases::");
         metadata.is_event() && (*metadata.level() <= Level::INFO || is_shared)
     }
 

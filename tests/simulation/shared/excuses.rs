@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncegate_shared::testing::{Lost, LostHead};
+use oncegate_databases::testing::{Lost, LostHead};
 use tokio::time::Instant;
 
 use super::{Options, Servers, faults::SURVEY};

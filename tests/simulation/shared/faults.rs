@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncegate_core::simulation::Random;
-use oncegate_shared::testing::{Faults, Path};
+use oncegate_databases::testing::{Faults, Path};
 use tokio::time::sleep;
 
 use super::Servers;

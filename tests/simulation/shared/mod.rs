@@ -9,8 +9,8 @@ mod reports;
 use std::{sync::Arc, time::Duration};
 
 use oncegate_core::{domain::Clock, simulation::Random};
+use oncegate_databases::testing::{self, Pair, Setup};
 use oncegate_ledger::{BoxFuture, backend::Backend, section::Common};
-use oncegate_shared::testing::{self, Pair, Setup};
 use oncegate_tower::{
     Builder,
     common::{Ledger, LedgerKind},

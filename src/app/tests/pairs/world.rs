@@ -19,8 +19,8 @@ use oncegate_core::{
     simulation::{self, Random, seed_ids},
     telemetry::trace::Tracer,
 };
+use oncegate_databases::testing::{self, Pair};
 use oncegate_ledger::{backend::IfInUse, section::Common};
-use oncegate_shared::testing::{self, Pair};
 use oncegate_tower::common::{Ledger, LedgerKind, Surroundings};
 use serde_json::Value;
 use tempfile::NamedTempFile;
