@@ -166,7 +166,7 @@ pub(crate) fn gateway(
     upstreams: &[Arc<Upstream>],
     disputes: &Disputes,
 ) -> Gateway {
-    let bases = config.agreement().bases();
+    let bases = config.key_rule_set().bases();
     let bypassed = config.bypassed(|_| usize::MAX);
     let routes = config.routes.iter().zip(bypassed).enumerate().map(|(index, (route, keyed))| {
         let (matching, upstream) = (route.matching.clone(), &upstreams[route.upstream]);

@@ -7,7 +7,7 @@ use std::{
 
 use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_ledger::KeyRules;
-use oncegate_tower::{agreement::Agreement, idempotency::Mode};
+use oncegate_tower::{idempotency::Mode, key_rules::KeyRuleSet};
 use parking_lot::Mutex;
 
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 
 /// The key rules that the ledger has from this gateway. `mode: bypass` leaves them as they were.
 pub(super) struct Agreed {
-    pub(super) agreement: Agreement,
+    pub(super) set: KeyRuleSet,
     pub(super) rules: Option<Arc<dyn KeyRules>>,
 }
 

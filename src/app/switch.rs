@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{KeyRules, Operator};
-use oncegate_tower::{agreement::shared::SharedRules, routing::Disputes, watch::Observations};
+use oncegate_tower::{key_rules::shared::SharedRules, routing::Disputes, watch::Observations};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
@@ -91,7 +91,7 @@ impl Running {
         let routes = &self.config.routes;
         let may_switch = routes.iter().any(|route| route.watched.is_some())
             && new.routes.iter().any(|route| route.idempotency.is_some())
-            && !self.config.agreement().suffices_for(&new.agreement());
+            && !self.config.key_rule_set().suffices_for(&new.key_rule_set());
         if !may_switch {
             return Ok(Switch::default());
         }
@@ -159,7 +159,7 @@ impl Running {
             drop(timeout(PATIENCE, backend.amend_rules(&read)).await);
         }
         let Some(stored) = stored.into_inner() else { return self.disputes.clone() };
-        let rules = SharedRules::of(self.config.agreement());
+        let rules = SharedRules::of(self.config.key_rule_set());
         rules.follow(&stored, Clock::system().wall());
         rules.disputes()
     }

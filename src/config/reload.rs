@@ -88,7 +88,7 @@ impl Config {
 
     /// The rules in `new` by which retries would run as new requests, and what to do about that.
     pub(crate) fn key_conflicts(&self, new: &Self) -> Vec<String> {
-        let (old, new) = (self.agreement(), new.agreement());
+        let (old, new) = (self.key_rule_set(), new.key_rule_set());
         // Only the ledger knows which of two values is active, so it decides.
         if old.has_previous() || new.has_previous() {
             return Vec::new();

@@ -2,7 +2,6 @@
 
 mod addresses;
 mod admin_tls;
-mod agreement;
 mod answers;
 mod attempts;
 mod authorization;
@@ -60,6 +59,7 @@ mod issuer_outage;
 mod issuers;
 mod jwt;
 mod kept_names;
+mod key_rules;
 mod key_sources;
 mod keyless;
 mod keys;

@@ -2,7 +2,6 @@
 
 mod support;
 
-mod agreement;
 mod balancer;
 mod caller_loop;
 mod clocks;
@@ -16,6 +15,7 @@ mod duplicates;
 mod elections;
 mod full_ledger;
 mod groups;
+mod key_rules;
 mod late_leader;
 mod layer;
 mod ledger_id;

@@ -4,7 +4,7 @@ use oncegate_ledger::{Finding, transfer::marked};
 
 use super::{
     Durability, OpenError, Settings,
-    agreement::judge,
+    key_rules::judge,
     store::file::{Check, check, id, rules_of_keys},
 };
 

@@ -9,7 +9,7 @@ use oncegate_ledger::{CurrentRules, Following, KeyRules, stored_rules::StoredRul
 use parking_lot::{Mutex, RwLock};
 
 use super::{
-    agreement::{RulesError, agree, overrule},
+    key_rules::{RulesError, agree, overrule},
     store::{Mark, Store, StoreError},
     time::LedgerTime,
 };

@@ -98,7 +98,7 @@ impl Backend for zookeeper::Settings {
     }
 
     fn is_known_empty(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async { crate::agreement::is_empty(self).await.unwrap_or(false) })
+        Box::pin(async { crate::key_rules::is_empty(self).await.unwrap_or(false) })
     }
 
     fn has_record_store(&self) -> bool {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncegate_core::in_process;
 use oncegate_ledger::{Following, KeyRules};
 
-use super::{agreement::agree, core::Core, session::error::OpenError, switch::Switch};
+use super::{core::Core, key_rules::agree, session::error::OpenError, switch::Switch};
 
 /// The transaction that wrote the root, and the sessions. Each new session reads the root, too, maybe at
 /// a server that lags.

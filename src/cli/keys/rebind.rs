@@ -10,7 +10,7 @@ use oncegate_core::{
     telemetry::Chain,
 };
 use oncegate_ledger::{ConflictKind, Inventory, KeyRules, backend::Backend};
-use oncegate_tower::agreement::{Agreement, census::UnknownKeys};
+use oncegate_tower::key_rules::{KeyRuleSet, census::UnknownKeys};
 use parking_lot::Mutex;
 
 use super::{Confirm, Failed, Output, load};
@@ -25,7 +25,7 @@ pub(super) async fn rebind(
     confirm: Confirm<'_>,
 ) -> Result<Output, Failed> {
     let config = load(file)?;
-    let (backend, new) = (config.plan().backend(), config.agreement());
+    let (backend, new) = (config.plan().backend(), config.key_rule_set());
     let refused = |error| Failed::Refused(Chain(&error).to_string());
     let inventory = backend.inventory().await.map_err(refused)?;
     let unknown = awaited_keys(&*backend, &inventory.rules, force).await?;
@@ -64,7 +64,7 @@ pub(super) async fn forget_previous(
     const ADVICE: &str = "Keep the previous values, and let the gateways run. Decide about the keys of \
         `oncegate keys list --state unknown`. Then run this command again after the date that it names.";
     let config = load(file)?;
-    let (backend, own) = (config.plan().backend(), config.agreement());
+    let (backend, own) = (config.plan().backend(), config.key_rule_set());
     let stored = forget(&*backend, &own, &UnknownKeys::new(), |_| false).await?.stored;
     let unknown = awaited_keys(&*backend, &stored.unwrap_or_default(), force).await?;
     let lost = forget(&*backend, &own, &unknown, |_| false).await?.lost;
@@ -101,7 +101,7 @@ async fn awaited_keys(
     stored: &[u8],
     force: bool,
 ) -> Result<UnknownKeys, Failed> {
-    match Agreement::awaited_keys(backend, stored).await {
+    match KeyRuleSet::awaited_keys(backend, stored).await {
         Err(_) if force => Ok(UnknownKeys::new()),
         listed => listed.map_err(|error| Failed::Refused(error.to_string())),
     }
@@ -110,13 +110,13 @@ async fn awaited_keys(
 /// Returns the waits that the ledger had, and ends them if `may_end` agrees.
 async fn forget(
     backend: &dyn Backend,
-    own: &Agreement,
+    own: &KeyRuleSet,
     unknown: &UnknownKeys,
     may_end: impl Fn(&Waits) -> bool + Sync,
 ) -> Result<Waits, Failed> {
     let found = Mutex::new(Waits::default());
     let amend = |stored: &[u8]| {
-        let next = Agreement::without_previous(stored)?;
+        let next = KeyRuleSet::without_previous(stored)?;
         let mut waits = found.lock();
         let lost = own.keys_lost(stored, &next, unknown, Clock::system().wall());
         *waits = Waits { stored: Some(stored.to_vec()), lost };
@@ -143,7 +143,7 @@ fn warn_or_refuse(lost: Option<String>, force: bool, advice: &str) -> Result<Str
 /// as it was called then.
 fn warning(
     backend: &dyn Backend,
-    new: &Agreement,
+    new: &KeyRuleSet,
     Inventory { rules, keys, unknown }: &Inventory,
 ) -> Option<String> {
     let moved = match keys {

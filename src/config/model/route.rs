@@ -1,7 +1,7 @@
 //! The routes of the file.
 
 use http::Method;
-use oncegate_tower::{agreement::RouteView, idempotency, message::ErrorFormat, routing::Matcher};
+use oncegate_tower::{idempotency, key_rules::RouteView, message::ErrorFormat, routing::Matcher};
 
 use crate::gateway::Cors;
 

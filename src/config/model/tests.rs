@@ -117,7 +117,7 @@ proptest! {
             let both = first(&old, host, &operation).zip(first(&new, host, &operation));
             both.is_some_and(|((_, old), (_, new))| old.is_some() && old != new)
         }));
-        let conflicts = old.agreement().conflicts(&new.agreement());
+        let conflicts = old.key_rule_set().conflicts(&new.key_rule_set());
         prop_assert_eq!(!conflicts.is_empty(), runs_again, "{:?}", conflicts);
     }
 }

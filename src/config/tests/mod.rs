@@ -1,11 +1,11 @@
 //! Tests that need a whole file.
 
-mod agreement;
 mod bypass;
 mod comparison;
 mod defaults;
 mod every_setting;
 mod healing;
+mod key_rules;
 mod keys;
 mod lending;
 mod many_routes;

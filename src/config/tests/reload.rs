@@ -106,7 +106,7 @@ fn a_change_of_the_ledger_that_loses_keys_says_so() {
 /// Replaces the stored rules of one configuration by those of another, after some hours.
 fn replaced(stored: &[u8], new: &str, hours: u64) -> Result<Vec<u8>, Vec<Conflict>> {
     let now = Timestamp::from_millis(0).after(Duration::from_hours(hours));
-    read(new).agreement().replace(stored, now, now)
+    read(new).key_rule_set().replace(stored, now, now)
 }
 
 /// Retries of its payments would otherwise run as new requests.
@@ -115,7 +115,7 @@ fn a_removed_route_counts_until_its_keys_have_expired() {
     let removed = MINIMAL.replace("charges", "refunds");
     let changed = MINIMAL.replace("[X-Api-Key]", "[X-Tenant]");
     let week = MINIMAL.replace("{ scope", "{ retention: { unknown: 7d }, scope");
-    let stored = replaced(&read(&week).agreement().text(), &removed, 0).unwrap();
+    let stored = replaced(&read(&week).key_rule_set().text(), &removed, 0).unwrap();
     // Another start changes nothing.
     assert_eq!(replaced(&stored, &removed, 1).unwrap(), stored);
 
@@ -134,7 +134,7 @@ fn a_removed_route_is_remembered_as_long_as_its_oldest_keys() {
     let long = MINIMAL.replace("{ scope", "{ retention: { completed: 30d, unknown: 7d }, scope");
     let short = long.replace("30d", "1d");
     let changed = MINIMAL.replace("[X-Api-Key]", "[X-Tenant]");
-    let stored = replaced(&read(&long).agreement().text(), &short, 0).unwrap();
+    let stored = replaced(&read(&long).key_rule_set().text(), &short, 0).unwrap();
     let stored = replaced(&stored, &MINIMAL.replace("charges", "refunds"), 1).unwrap();
     assert!(replaced(&stored, &changed, 30 * 24).is_err());
     assert!(replaced(&stored, &changed, 40 * 24).is_ok());
@@ -147,7 +147,7 @@ fn a_configuration_can_come_back_as_it_was() {
     let old = MINIMAL.replace("routes:", refunds);
     assert_ne!(old, MINIMAL);
     let moved = old.replace("/v1", "/v2");
-    let stored = replaced(&read(&old).agreement().text(), &moved, 0).unwrap();
+    let stored = replaced(&read(&old).key_rule_set().text(), &moved, 0).unwrap();
     assert!(replaced(&stored, &old, 1).is_ok());
 }
 

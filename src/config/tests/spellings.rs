@@ -12,7 +12,7 @@ fn assert_same(written: &str, plain: &str) {
     let (one, other) = (read(written), read(plain));
     assert_eq!(one.config, other.config, "{written}");
     assert_eq!(one.effective(), other.effective(), "{written}");
-    assert_eq!(one.agreement(), other.agreement(), "{written}");
+    assert_eq!(one.key_rule_set(), other.key_rule_set(), "{written}");
 }
 
 #[track_caller]

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{KeyRules, stored_rules::switch_at_once};
-use oncegate_tower::agreement::{Agreement, census::UnknownKeys, shared::SharedRules};
+use oncegate_tower::key_rules::{KeyRuleSet, census::UnknownKeys, shared::SharedRules};
 
-use super::agreement::{REST, agree, may_remove, model, refuses, rules};
+use super::key_rules::{REST, agree, may_remove, model, refuses, rules};
 
 const OLD: &str = "scope: none";
 const BOTH: &str = "scope: [B], previous_scope: none";
@@ -51,7 +51,7 @@ fn after(files: &[&[&str]]) -> Vec<u8> {
 
 /// The first day on which `--forget-previous` needs no force.
 fn first_day(stored: &[u8], routes: &[&str], unknown: &UnknownKeys) -> Option<u64> {
-    let (own, next) = (model(routes).agreement(), Agreement::without_previous(stored).unwrap());
+    let (own, next) = (model(routes).key_rule_set(), KeyRuleSet::without_previous(stored).unwrap());
     (0..100).find(|day| own.keys_lost(stored, &next, unknown, on(*day)).is_none())
 }
 
@@ -123,7 +123,7 @@ fn unknown_keys_from_after_a_switch_do_not_move_its_date() {
 fn an_old_key_that_is_sent_again_still_counts_as_an_old_one() {
     let (mut stored, gateway) = (after(&[&[OLD], &[BOTH]]), pay(&[BOTH]));
     let both = route("pay", &[BOTH]);
-    let basis = model(&[&both, REST]).agreement().bases().remove(0).unwrap();
+    let basis = model(&[&both, REST]).key_rule_set().bases().remove(0).unwrap();
     run(&mut stored, &gateway, open_key(), 5);
     stored = gateway.prolong(&stored, &basis, on(5)).unwrap();
 

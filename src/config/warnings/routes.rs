@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use oncegate_core::settings::{Name, Warnings};
 use oncegate_tower::{
-    agreement::index::MatchIndex,
     idempotency::{Protection, section::warnings::RouteWarnings},
+    key_rules::index::MatchIndex,
     routing::pattern::PathPattern,
 };
 use sha2::{Digest, Sha256};

@@ -110,7 +110,7 @@ fn half_a_protection_gets_a_warning() {
 
 #[test]
 fn only_changes_that_give_an_event_another_key_are_conflicts() {
-    let (old, rules) = (file("github", ""), |text: &str| load(text).unwrap().agreement());
+    let (old, rules) = (file("github", ""), |text: &str| load(text).unwrap().key_rule_set());
     for (new, conflicts) in [
         (old.replace("${WEBHOOK_SECRET}", "new"), 0),
         (old.replace("sender: github", "sender: shopify"), 1),

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     Durability, OpenError, Settings,
-    agreement::overrule,
+    key_rules::overrule,
     open_in_any_phase,
     store::{
         Store,

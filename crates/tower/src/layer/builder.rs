@@ -7,7 +7,7 @@ use super::{
     options::{Error, Options},
     service::IdempotencyLayer,
 };
-use crate::{agreement::Agreement, common::Surroundings};
+use crate::{common::Surroundings, key_rules::KeyRuleSet};
 
 /// Builds an [`IdempotencyLayer`]. It needs a [`scope`](Self::scope) and a ledger. All other settings
 /// have the defaults of the configuration file. Before the first start, create the ledger with [`init`](Self::init).
@@ -199,11 +199,11 @@ impl Builder {
     async fn replace_rules(&self, is_forced: bool) -> Result<(), Error> {
         let settings = self.options.read(&self.name)?;
         let plan = settings.plan();
-        let (backend, rules) = (plan.backend(), plan.agreement());
+        let (backend, rules) = (plan.backend(), plan.key_rule_set());
         let inventory = backend.inventory().await.map_err(|error| Error::of(&error))?;
         let now = Clock::system().wall();
         if !is_forced {
-            let unknown = Agreement::awaited_keys(&*backend, &inventory.rules).await;
+            let unknown = KeyRuleSet::awaited_keys(&*backend, &inventory.rules).await;
             let unknown = unknown.map_err(|error| Error::of(&*error))?;
             if let Some(lost) = rules.keys_lost_by_rebind(&*backend, &inventory, &unknown, now) {
                 return Err(Error(format!("{lost}; to forget them, call `Builder::force_rebind`")));

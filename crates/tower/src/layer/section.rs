@@ -16,7 +16,6 @@ use oncegate_ledger::codec::AnswerSecrets;
 use uuid::Uuid;
 
 use crate::{
-    agreement::RouteView,
     common::{
         self, Host, Ledger, Lending, Limits, Plan, read_answer_secrets, read_pause, read_previous,
     },
@@ -29,6 +28,7 @@ use crate::{
             warnings::RouteWarnings,
         },
     },
+    key_rules::RouteView,
     routing::{Matcher, pattern::PathPattern},
 };
 

@@ -21,10 +21,10 @@ use tower::{Layer, Service};
 
 use super::{options::Error, section::LayerSettings, settle::UnknownKeys};
 use crate::{
-    agreement::census,
     arbiter::Arbiter,
     common::{Deadlines, Surroundings},
     idempotency::{self, Protection, ResponseFuture},
+    key_rules::census,
     message::{ResponseBody, page},
     routing::Disputes,
 };
@@ -62,7 +62,7 @@ impl IdempotencyLayer {
         around: &Surroundings<'_>,
     ) -> Result<Self, Error> {
         let plan = settings.plan();
-        let basis = plan.agreement().bases().into_iter().flatten().next();
+        let basis = plan.key_rule_set().bases().into_iter().flatten().next();
         let protection = Protection { basis, ..settings.protection().clone() };
         let id = plan.new_gateway_id();
         let opened = plan.open_in(&id, IfInUse::Fail, around).await;

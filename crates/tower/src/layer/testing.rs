@@ -6,9 +6,9 @@ use oncegate_ledger::{LedgerError, Operator, backend::Backend};
 
 use super::{builder::Builder, options::Error, service::IdempotencyLayer};
 use crate::{
-    agreement::shared::SharedRules,
     common::Surroundings,
     idempotency::{self, Protection},
+    key_rules::shared::SharedRules,
 };
 
 #[doc(hidden)]
@@ -35,10 +35,10 @@ impl Builder {
         let mut settings = self.options.read(&self.name)?;
         adjust(&mut settings.route.1);
         let plan = settings.plan();
-        let rules = SharedRules::of(plan.agreement());
+        let rules = SharedRules::of(plan.key_rule_set());
         layer.disputes = Arc::new(rules.disputes());
         layer.ledger.change_rules(Arc::new(rules)).await.map_err(|error| Error::of(&*error))?;
-        let basis = plan.agreement().bases().into_iter().flatten().next();
+        let basis = plan.key_rule_set().bases().into_iter().flatten().next();
         let protection = Protection { basis, ..settings.protection().clone() };
         let shared = plan.shared(layer.arbiter.clone(), gateway.into());
         layer.layer = idempotency::ProtectLayer::new(shared, protection);

@@ -6,7 +6,7 @@ use oncegate_ledger::{
 
 use super::{Client, Examination, Silent};
 use crate::{
-    agreement::{count_keys, renewal},
+    key_rules::{count_keys, renewal},
     session::{id, time::ServerTime},
 };
 

@@ -18,8 +18,8 @@ use uuid::Uuid;
 
 use self::{site::Site, source::Export, target::Import};
 use super::{
-    agreement::count_keys,
     examine::versions::ensure_recent_servers,
+    key_rules::count_keys,
     session::{
         id,
         prepare::{create_root, prepare, refused},

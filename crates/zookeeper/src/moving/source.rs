@@ -17,9 +17,9 @@ use uuid::Uuid;
 
 use super::{patience::patiently, site::Site};
 use crate::{
-    agreement::count_keys,
     attempt::stored::Found,
     bulk::{KeyNodes, Keys},
+    key_rules::count_keys,
     paths::Layout,
     record_store::{Binding, Range},
     records::{

@@ -15,7 +15,7 @@ use oncegate_ledger::{Basis, Conflict, ConflictKind, Finding, Generation, KeyRul
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Agreement, ROLLING_RESTART,
+    KeyRuleSet, ROLLING_RESTART,
     order::{MOVES_TO, before_move},
     route::Keys,
     short_digest,
@@ -75,10 +75,10 @@ impl ActiveIds {
     /// Refuses all requests if the text is unreadable.
     pub(super) fn read(stored: &[u8]) -> Self {
         let unknown = |_| Self { is_untouched: stored.is_empty(), ..Self::default() };
-        Agreement::parse(stored).map_or_else(unknown, |stored| Self::of(&stored))
+        KeyRuleSet::parse(stored).map_or_else(unknown, |stored| Self::of(&stored))
     }
 
-    fn of(stored: &Agreement) -> Self {
+    fn of(stored: &KeyRuleSet) -> Self {
         let mut switches: HashMap<_, Vec<_>> = HashMap::new();
         for switch in stored.switches.iter().flatten() {
             for name in [&switch.active, &switch.inactive] {
@@ -128,9 +128,9 @@ impl Keys {
     }
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// What the requests of each route tell the ledger about their ids.
     pub fn bases(&self) -> Vec<Option<Arc<Basis>>> {
         let name =

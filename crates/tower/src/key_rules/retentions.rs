@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Agreement, RouteView, route::RouteRules};
+use super::{KeyRuleSet, RouteView, route::RouteRules};
 
 /// The name, the namespace and `retention.completed` of each protected route. They are no key rules, so
 /// all are equal.
@@ -66,9 +66,9 @@ impl Longest<'_> {
     }
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// Takes over the longer retentions of `stored`, because a shorter one doesn't apply to earlier keys.
     pub(super) fn inherit_retentions(&mut self, stored: &Self) {
         for keys in stored.all_keys() {

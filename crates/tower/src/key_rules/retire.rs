@@ -13,7 +13,7 @@ use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Conflict, Finding, KeyRules};
 
 use super::{
-    Agreement, FormerRoute, ROLLING_RESTART, RouteView,
+    FormerRoute, KeyRuleSet, ROLLING_RESTART, RouteView,
     census::UnknownKeys,
     index_of,
     route::{RouteRules, Standing},
@@ -35,9 +35,9 @@ pub(super) fn standing(route: &RouteView<'_>, all: &[RouteView<'_>]) -> Standing
     }
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// Whether a ledger that has these rules needs no change for `new`.
     pub fn suffices_for(&self, new: &Self) -> bool {
         let mut new = new.clone();

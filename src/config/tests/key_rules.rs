@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use http::Request;
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{KeyRules, Side};
-use oncegate_tower::agreement::{Agreement, census::UnknownKeys, shared::SharedRules};
+use oncegate_tower::key_rules::{KeyRuleSet, census::UnknownKeys, shared::SharedRules};
 
 use crate::config;
 
@@ -14,7 +14,7 @@ const PAY: &str = "name: pay, match: { path_prefix: /pay }, \
 pub(super) const REST: &str = "name: rest, match: { path_prefix: / }";
 
 pub(super) fn rules(routes: &[&str]) -> SharedRules {
-    SharedRules::of(model(routes).agreement())
+    SharedRules::of(model(routes).key_rule_set())
 }
 
 pub(super) fn model(routes: &[&str]) -> config::Config {
@@ -132,8 +132,8 @@ fn pay_with(fields: &str) -> String {
     PAY.replace(if fields.contains("retention") { own } else { "scope: none" }, fields)
 }
 
-fn scoped(fields: &str) -> Agreement {
-    model(&[&pay_with(fields)]).agreement()
+fn scoped(fields: &str) -> KeyRuleSet {
+    model(&[&pay_with(fields)]).key_rule_set()
 }
 
 fn accepts(stored: &mut Vec<u8>, fields: &str, day: u64) -> bool {
@@ -164,7 +164,7 @@ fn a_change_leaves_no_trace_until_older_builds_are_shut_out() {
     let mut stored = scoped(BOTH).switch(&stored, Timestamp::from_millis(0)).unwrap();
     assert!(accepts(&mut stored, "scope: none", 0));
 
-    assert!(serde_json::from_slice::<Agreement>(&stored).is_err());
+    assert!(serde_json::from_slice::<KeyRuleSet>(&stored).is_err());
     assert_eq!(active(&stored, BOTH), Some(Side::Previous));
     assert_eq!(active(&stored, "scope: none"), Some(Side::Current));
 }
@@ -195,7 +195,7 @@ fn the_previous_value_stays_until_its_last_key_has_expired() {
     assert_eq!(first_day(retried), Some(12));
 
     let forever = switched(stored, &format!("{BOTH}, retention: {{ unknown: never }}"));
-    let forgotten = Agreement::without_previous(&forever).unwrap();
+    let forgotten = KeyRuleSet::without_previous(&forever).unwrap();
     assert!(!rules.generation(&forgotten).unwrap().has_inactive(&basis));
     assert_eq!(first_day(forgotten), Some(0));
     assert_eq!(first_day(forever), None);
@@ -209,7 +209,7 @@ fn the_previous_ids_of_orders_stay_for_a_retention_after_their_last_unknown_key(
     let both = format!("{BOTH}, {ORDERS}");
     let mut stored = switched(scoped(&format!("scope: none, {ORDERS}")).text(), &both);
     let first_day = |stored: &[u8]| {
-        let (rules, next) = (scoped(&both), Agreement::without_previous(stored).unwrap());
+        let (rules, next) = (scoped(&both), KeyRuleSet::without_previous(stored).unwrap());
         (0..999).find(|day| rules.keys_lost(stored, &next, &UnknownKeys::new(), on(*day)).is_none())
     };
     assert_eq!(first_day(&stored), Some(91));

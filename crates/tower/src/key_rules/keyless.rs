@@ -9,7 +9,7 @@ use oncegate_ledger::codec::StoredRecipe;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{
-    Agreement,
+    KeyRuleSet,
     index::MatchIndex,
     index_of,
     route::{Keys, RouteRules},
@@ -36,9 +36,9 @@ pub(super) fn kept(rules: &Protection) -> Option<Duration> {
     Some(rules.policy.retention.longest()?.max(keyless.unwrap_or_default()))
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// Drops this rule from each route whose requests all get `keyless: none` in `new`. Otherwise a former
     /// route would keep it for the retention of requests with a key.
     pub(super) fn forget_keyless(&mut self, new: &Self) {

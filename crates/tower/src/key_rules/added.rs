@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::{
-    Agreement,
+    KeyRuleSet,
     disputed::disputes_at,
     index_of,
     route::{Keys, RouteRules, names},
@@ -71,9 +71,9 @@ impl Addition {
     }
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// The requests that a gateway with the `stored` rules begins to refuse when these replace them.
     pub(super) fn additions_to(&self, stored: &Self, at: Timestamp) -> Vec<Addition> {
         // Some fields are not stored, so a comparison of the routes themselves would differ.
@@ -146,8 +146,8 @@ impl Delays {
     /// Starts the delays that follow from the `stored` rules, for a gateway with its `own`.
     pub(super) fn follow(
         &mut self,
-        own: &Agreement,
-        stored: &Agreement,
+        own: &KeyRuleSet,
+        stored: &KeyRuleSet,
         past: Timestamp,
         disputes: &Disputes,
     ) {

@@ -10,7 +10,7 @@ use oncegate_ledger::{Basis, Conflict, Finding, Generation, KeyRules, MAX_RULES_
 use parking_lot::Mutex;
 
 use super::{
-    Agreement, RouteConflict, added::Delays, census::UnknownKeys, disputed::disputes_at,
+    KeyRuleSet, RouteConflict, added::Delays, census::UnknownKeys, disputed::disputes_at,
     short_digest, switch::ActiveIds,
 };
 use crate::routing::Disputes;
@@ -21,7 +21,7 @@ const MAX_HISTORY: usize = 16;
 /// The rules of one configuration. A reload that changes them makes new ones.
 #[derive(Debug)]
 pub struct SharedRules {
-    own: Agreement,
+    own: KeyRuleSet,
     disputes: Disputes,
     /// The conflicts with the stored rules. `None` until the ledger has accepted this gateway.
     conflicts: Mutex<Option<Vec<Conflict>>>,
@@ -46,11 +46,11 @@ pub(crate) enum Rollout {
 // === impl SharedRules ===
 
 impl SharedRules {
-    pub fn of(own: Agreement) -> Self {
+    pub fn of(own: KeyRuleSet) -> Self {
         Self::in_rollout(own, Rollout::InPlace)
     }
 
-    pub(crate) fn in_rollout(own: Agreement, rollout: Rollout) -> Self {
+    pub(crate) fn in_rollout(own: KeyRuleSet, rollout: Rollout) -> Self {
         let disputes = Disputes::new(own.routes.len());
         if rollout == Rollout::Recreate {
             disputes.routes().iter().for_each(|route| route.add_delays([]));
@@ -65,7 +65,7 @@ impl SharedRules {
 
     /// Whether these rules are from before a route was added, or continue such rules. Other conflicts
     /// are likely a mistake, and refusing the configuration does less harm than refusing payments.
-    fn is_rollback(&self, own: &Agreement, stored: &Agreement, conflicts: &[Conflict]) -> bool {
+    fn is_rollback(&self, own: &KeyRuleSet, stored: &KeyRuleSet, conflicts: &[Conflict]) -> bool {
         let accepted: HashSet<_> = stored.conflicts(stored).into_iter().collect();
         // A conflict that the ledger has accepted stops no gateway, or none could ever restart.
         let may_add_conflicts = self.rollout != Rollout::Rolling || self.conflicts.lock().is_some();
@@ -83,11 +83,11 @@ impl KeyRules for SharedRules {
 
     fn replace_unused(&self, stored: &[u8], past: Timestamp) -> Vec<u8> {
         let text = self.text();
-        let (Ok(stored), Ok(own)) = (Agreement::read(stored, past), Agreement::read(&text, past))
+        let (Ok(stored), Ok(own)) = (KeyRuleSet::read(stored, past), KeyRuleSet::read(&text, past))
         else {
             return text;
         };
-        Agreement { history: history_after(&stored, &own), ..own }.text()
+        KeyRuleSet { history: history_after(&stored, &own), ..own }.text()
     }
 
     fn replace(
@@ -96,7 +96,7 @@ impl KeyRules for SharedRules {
         past: Timestamp,
         now: Timestamp,
     ) -> Result<Vec<u8>, Vec<Conflict>> {
-        let stored = Agreement::read(text, past)?;
+        let stored = KeyRuleSet::read(text, past)?;
         let (own, of_switches) = (self.own.replacing(&stored), self.own.switch_conflicts(&stored));
         let mut conflicts = stored.conflicts(&own);
         let agrees = conflicts.is_empty() || self.is_rollback(&own, &stored, &conflicts);
@@ -118,15 +118,15 @@ impl KeyRules for SharedRules {
             added.extend(new);
         }
         let former = stored.former_after(&own, now);
-        let next = self.own.reviewed(Agreement { former, history, added, ..own }, now);
+        let next = self.own.reviewed(KeyRuleSet { former, history, added, ..own }, now);
         let text = next.text();
         // Without the list, only this gateway delays the requests.
         let fits = text.len() <= MAX_RULES_BYTES;
-        Ok(if fits { text } else { Agreement { added: Vec::new(), ..next }.text() })
+        Ok(if fits { text } else { KeyRuleSet { added: Vec::new(), ..next }.text() })
     }
 
     fn follow(&self, stored: &[u8], past: Timestamp) {
-        let Ok(stored) = Agreement::read(stored, past) else { return };
+        let Ok(stored) = KeyRuleSet::read(stored, past) else { return };
         let own = self.own.replacing(&stored);
         let mut disputes = vec![Vec::new(); own.routes.len()];
         for RouteConflict { route, keys, earlier, successors, .. } in stored.route_conflicts(&own) {
@@ -164,7 +164,7 @@ impl KeyRules for SharedRules {
     }
 
     fn prolong(&self, stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
-        Agreement::prolonged(stored, basis, now)
+        KeyRuleSet::prolonged(stored, basis, now)
     }
 
     fn needs_census(&self) -> bool {
@@ -181,7 +181,7 @@ impl KeyRules for SharedRules {
 }
 
 /// The sets of routes that a gateway can go back to, once `own` has replaced `stored`.
-fn history_after(stored: &Agreement, own: &Agreement) -> Vec<String> {
+fn history_after(stored: &KeyRuleSet, own: &KeyRuleSet) -> Vec<String> {
     let mut history = stored.history.clone();
     if stored.routes != own.routes {
         let replaced = digest(stored);
@@ -192,9 +192,9 @@ fn history_after(stored: &Agreement, own: &Agreement) -> Vec<String> {
     history
 }
 
-fn digest(rules: &Agreement) -> String {
+fn digest(rules: &KeyRuleSet) -> String {
     let (former, history, added, responses_kept) = Default::default();
     let routes =
-        Agreement { former, history, added, responses_kept, switches: None, ..rules.clone() };
+        KeyRuleSet { former, history, added, responses_kept, switches: None, ..rules.clone() };
     short_digest(&routes.text())
 }

@@ -8,7 +8,7 @@ use oncegate_ledger::KeyRules;
 use tokio::time::{Instant, advance};
 
 use super::{
-    Agreement, RouteView,
+    KeyRuleSet, RouteView,
     shared::{Rollout, SharedRules},
 };
 use crate::{
@@ -30,11 +30,11 @@ type Sample = (&'static str, &'static str, bool);
 const WITHOUT_HEADER: Sample = ("POST", "/pay", false);
 
 fn rules(change: Change) -> SharedRules {
-    SharedRules::of(agreement(change))
+    SharedRules::of(key_rule_set(change))
 }
 
 /// A protected route at `/pay` with this change, and a route for all other requests.
-fn agreement(change: Change) -> Agreement {
+fn key_rule_set(change: Change) -> KeyRuleSet {
     let scope = CallerRule::of_headers([http::HeaderName::from_static("x-api-key")]);
     let (mut rules, mut paths) = (Protection::for_tests("pay", scope), vec!["/pay"]);
     change(&mut rules, &mut paths);
@@ -46,7 +46,7 @@ fn agreement(change: Change) -> Agreement {
     let (own, all) = (below(&paths), below(&["/"]));
     let pay = RouteView { name: "pay", matching: &own, protection: Some(&rules), watched: None };
     let rest = RouteView { name: "rest", matching: &all, protection: None, watched: None };
-    Agreement::new(None, &[pay, rest])
+    KeyRuleSet::new(None, &[pay, rest])
 }
 
 fn second(number: u64) -> Timestamp {
@@ -139,7 +139,7 @@ async fn the_wait_begins_only_when_the_ledger_has_the_rule() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rolling_update_starts_a_rollback_only_if_the_ledger_has_accepted_it() {
-    let pod = |change| SharedRules::in_rollout(agreement(change), Rollout::Rolling);
+    let pod = |change| SharedRules::in_rollout(key_rule_set(change), Rollout::Rolling);
     let (running, mut stored) = (pod(SAME), pod(SAME).text());
     agree(&mut stored, &running, 0);
     agree(&mut stored, &pod(REFUNDS), 0);
@@ -155,7 +155,7 @@ async fn a_rolling_update_starts_a_rollback_only_if_the_ledger_has_accepted_it()
 
 #[tokio::test(start_paused = true)]
 async fn the_only_gateway_delays_nothing_and_refuses_until_the_keys_have_expired() {
-    let pod = |change| SharedRules::in_rollout(agreement(change), Rollout::Recreate);
+    let pod = |change| SharedRules::in_rollout(key_rule_set(change), Rollout::Recreate);
     let (new, old, mut stored) = (pod(REFUNDS), pod(SAME), pod(SAME).text());
     agree(&mut stored, &new, 0);
     assert!(delay(&new, ("POST", "/refund", true)).is_none());

@@ -50,7 +50,7 @@ const ENVELOPE: [&[u8]; 2] = [b"{\"with_switches\":", b"}"];
 ///
 /// The ledger stores them, so that a gateway with other ones can't start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Agreement {
+pub struct KeyRuleSet {
     /// It changes with `key_secret`, and does not reveal it.
     sample: String,
     routes: Vec<RouteRules>,
@@ -112,9 +112,9 @@ struct RouteConflict<'a> {
     successors: Vec<(usize, Vec<Conflict>)>,
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     pub(crate) fn new(secret: Option<&Secret>, routes: &[RouteView<'_>]) -> Self {
         let mut rules =
             routes.iter().flat_map(|route| route.protection.into_iter().chain(route.watched));
@@ -295,7 +295,7 @@ impl Agreement {
     }
 }
 
-impl KeyRules for Agreement {
+impl KeyRules for KeyRuleSet {
     fn text(&self) -> Vec<u8> {
         // Only a switch makes new values active.
         let text = serde_json::to_vec(self.previous.as_deref().unwrap_or(self));

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::{
-    Agreement, RouteView,
+    KeyRuleSet, RouteView,
     route::{Keys, RouteRules},
 };
 use crate::idempotency::Protection;
@@ -107,7 +107,7 @@ impl RouteRules {
     }
 
     /// Goes back to the `previous` rules. A moving route keeps a `key.from` that is already stored.
-    pub(super) fn revert(&mut self, previous: &Self, stored: &Agreement) {
+    pub(super) fn revert(&mut self, previous: &Self, stored: &KeyRuleSet) {
         let own = std::mem::replace(self, previous.clone()).keys.and_then(|it| it.key_from);
         if let Some(keys) = self.keys.as_mut().filter(|it| it.key_from != own) {
             let namesake = stored.routes.iter().find(|it| it.name == previous.name);
@@ -134,9 +134,9 @@ impl RouteRules {
     }
 }
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// Gives each route with `previous_key: header` its rules from before the move.
     pub(super) fn before_moves(mut self, routes: &[RouteView<'_>]) -> Self {
         for (own, route) in self.routes.iter_mut().zip(routes) {

@@ -13,7 +13,7 @@ use oncegate_core::{BoxError, domain::Timestamp, telemetry::Chain};
 use oncegate_ledger::{ConflictKind, Inventory, KeyRules, backend::Backend};
 
 use super::{
-    Agreement, ROLLING_RESTART,
+    KeyRuleSet, ROLLING_RESTART,
     census::{self, UnknownKeys},
     retentions::Longest,
     route::RouteRules,
@@ -22,9 +22,9 @@ use super::{
 
 const FORGET: &str = "run `oncegate keys rebind --forget-previous`";
 
-// === impl Agreement ===
+// === impl KeyRuleSet ===
 
-impl Agreement {
+impl KeyRuleSet {
     /// The rules that a rebind stores. They remember each removed route of orders that they don't contradict,
     /// so that it can't come back with other ids.
     pub fn rebound(self, stored: &[u8], now: Timestamp) -> Self {
