@@ -181,7 +181,7 @@ pub(crate) fn gateway(
                 }
             }
             Some(settings) => {
-                let settings = Protection { basis: bases[index].clone(), ..settings.clone() };
+                let settings = Protection { rule_names: bases[index].clone(), ..settings.clone() };
                 Route::protecting(matching, upstream, shared.clone(), settings)
             }
         };

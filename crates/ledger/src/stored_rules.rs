@@ -13,7 +13,8 @@ use std::sync::Arc;
 use oncegate_core::domain::Timestamp;
 
 use super::{
-    Basis, Begin, Candidates, Generation, KeyRules, LedgerError, Side, lifecycle::begin::Opening,
+    Begin, Candidates, Generation, KeyRules, LedgerError, RuleNames, Side,
+    lifecycle::begin::Opening,
 };
 
 /// One version of the key rules in a ledger.
@@ -32,7 +33,7 @@ pub struct Visit<'a> {
     pub request: &'a Begin,
     pub is_active: bool,
     /// `None` if the request lacks the active id.
-    basis: Option<&'a Basis>,
+    rule_names: Option<&'a RuleNames>,
     rules: &'a StoredRules,
 }
 
@@ -76,19 +77,19 @@ impl StoredRules {
     /// The inactive ids come first.
     pub fn visits<'a>(&'a self, ids: &'a Candidates) -> impl Iterator<Item = Visit<'a>> {
         let side = match &self.generation {
-            Some(generation) => generation.active(ids.basis.as_deref()),
+            Some(generation) => generation.active(ids.rule_names.as_deref()),
             None => (!ids.is_changing()).then_some(Side::Current),
         };
         let active = side.and_then(|side| match side {
             Side::Current => Some(ids.current.key),
             Side::Previous => ids.previous.as_ref().map(|it| it.key),
         });
-        let basis = active.and(ids.basis.as_deref());
+        let rule_names = active.and(ids.rule_names.as_deref());
         let mut visits = ids.sides().map(|(side, request)| Visit {
             side,
             request,
             is_active: active == Some(request.key),
-            basis,
+            rule_names,
             rules: self,
         });
         let mut visits = [visits.next(), visits.next()];
@@ -96,8 +97,8 @@ impl StoredRules {
         let has_inactive = self
             .generation
             .as_ref()
-            .zip(ids.basis.as_deref())
-            .is_none_or(|(generation, basis)| generation.has_inactive(basis));
+            .zip(ids.rule_names.as_deref())
+            .is_none_or(|(generation, rule_names)| generation.has_inactive(rule_names));
         visits.into_iter().flatten().filter(move |visit| visit.is_active || has_inactive)
     }
 }
@@ -112,8 +113,10 @@ impl Visit<'_> {
         if !opening.may_have_run() {
             return Permit::Clear;
         }
-        let (Some(own), Some(basis)) = (&self.rules.own, self.basis) else { return Permit::Refuse };
-        let text = own.prolong(&self.rules.text, basis, now);
+        let (Some(own), Some(rule_names)) = (&self.rules.own, self.rule_names) else {
+            return Permit::Refuse;
+        };
+        let text = own.prolong(&self.rules.text, rule_names, now);
         text.filter(|text| *text != self.rules.text).map_or(Permit::Write, Permit::Prolong)
     }
 }

@@ -14,12 +14,12 @@ pub struct Candidates {
     /// By the previous scope and secret. `None` if there are none, or the request lacks a part of them.
     pub previous: Option<Begin>,
     /// `None` if the caller does not say how it made the id.
-    pub basis: Option<Arc<Basis>>,
+    pub rule_names: Option<Arc<RuleNames>>,
 }
 
 /// Names the rules that made the ids of a request. Only a [`Generation`] interprets it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Basis {
+pub struct RuleNames {
     pub route: String,
     pub current: String,
     pub previous: Option<String>,
@@ -35,11 +35,11 @@ pub enum Side {
 /// One version of the stored key rules, parsed for requests.
 pub trait Generation: fmt::Debug + Send + Sync {
     /// The id under which a request creates its key. `None` if keys can exist under an id that
-    /// `basis` does not make.
-    fn active(&self, basis: Option<&Basis>) -> Option<Side>;
+    /// `rule_names` does not make.
+    fn active(&self, rule_names: Option<&RuleNames>) -> Option<Side>;
 
     /// Whether the other id counts. Once it is forgotten, its key may have run again under the active one.
-    fn has_inactive(&self, _basis: &Basis) -> bool {
+    fn has_inactive(&self, _rule_names: &RuleNames) -> bool {
         true
     }
 }
@@ -48,7 +48,7 @@ pub trait Generation: fmt::Debug + Send + Sync {
 
 impl Candidates {
     pub fn only(current: Begin) -> Self {
-        Self { current, previous: None, basis: None }
+        Self { current, previous: None, rule_names: None }
     }
 
     /// Each distinct id once.
@@ -58,6 +58,6 @@ impl Candidates {
     }
 
     pub(super) fn is_changing(&self) -> bool {
-        self.previous.is_some() || self.basis.as_ref().is_some_and(|it| it.previous.is_some())
+        self.previous.is_some() || self.rule_names.as_ref().is_some_and(|it| it.previous.is_some())
     }
 }

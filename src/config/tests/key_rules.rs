@@ -189,14 +189,14 @@ fn the_previous_value_stays_until_its_last_key_has_expired() {
     assert_eq!(first_day(stored.clone()), Some(9));
 
     let (rules, later) = (scoped(BOTH), Timestamp::from_millis(0).after(Duration::from_hours(72)));
-    let basis = rules.bases().remove(0).unwrap();
-    let retried = rules.prolong(&stored, &basis, later).unwrap();
-    assert_eq!(rules.prolong(&retried, &basis, later), None);
+    let rule_names = rules.bases().remove(0).unwrap();
+    let retried = rules.prolong(&stored, &rule_names, later).unwrap();
+    assert_eq!(rules.prolong(&retried, &rule_names, later), None);
     assert_eq!(first_day(retried), Some(12));
 
     let forever = switched(stored, &format!("{BOTH}, retention: {{ unknown: never }}"));
     let forgotten = KeyRuleSet::without_previous(&forever).unwrap();
-    assert!(!rules.generation(&forgotten).unwrap().has_inactive(&basis));
+    assert!(!rules.generation(&forgotten).unwrap().has_inactive(&rule_names));
     assert_eq!(first_day(forgotten), Some(0));
     assert_eq!(first_day(forever), None);
 }

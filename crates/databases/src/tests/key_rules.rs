@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{
-    Basis, Candidates, Conflict, ConflictKind, CurrentRules, Generation, KeyRules, Side,
+    Candidates, Conflict, ConflictKind, CurrentRules, Generation, KeyRules, RuleNames, Side,
     suite::requests::request,
 };
 use parking_lot::Mutex;
@@ -46,7 +46,7 @@ impl KeyRules for Switching {
 }
 
 impl Generation for Active {
-    fn active(&self, _: Option<&Basis>) -> Option<Side> {
+    fn active(&self, _: Option<&RuleNames>) -> Option<Side> {
         Some(self.0)
     }
 }
@@ -60,7 +60,8 @@ async fn store(world: &World, text: &[u8]) {
 
 /// Under which of its two ids a new request begins.
 async fn side_of_new_key(gateway: &Gateway, key: u8) -> Side {
-    let ids = Candidates { current: request(key), previous: Some(request(key + 1)), basis: None };
+    let ids =
+        Candidates { current: request(key), previous: Some(request(key + 1)), rule_names: None };
     gateway.ledger.begin_either(ids).await.unwrap().0
 }
 

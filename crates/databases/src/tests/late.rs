@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Retention, Timestamp};
 use oncegate_ledger::{
-    Basis, Begin, Begun, Candidates, Conflict, Generation, KeyRules, Operator, Side,
+    Begin, Begun, Candidates, Conflict, Generation, KeyRules, Operator, RuleNames, Side,
     suite::{
         requests::{answer, begin, completed, executing, owner, request, takeover, unknown},
         stalls::WINDOW,
@@ -45,7 +45,7 @@ impl KeyRules for Switched {
 }
 
 impl Generation for Switched {
-    fn active(&self, _: Option<&Basis>) -> Option<Side> {
+    fn active(&self, _: Option<&RuleNames>) -> Option<Side> {
         Some(Side::Current)
     }
 }
@@ -71,7 +71,7 @@ async fn a_late_release_removes_neither_a_response_nor_an_unknown_outcome() {
                 FreedBy::Operator => late.shared.release(key().key, running.token()).await.unwrap(),
                 FreedBy::SwitchOfIds => {
                     let ids =
-                        Candidates { current: request(2), previous: Some(key()), basis: None };
+                        Candidates { current: request(2), previous: Some(key()), rule_names: None };
                     drop(late.ledger.begin_either(ids).await);
                 }
             }
@@ -131,7 +131,7 @@ async fn an_attempt_that_comes_back_under_its_previous_id_hides_no_response() {
         late.ready().await;
         unknown(begin(&late.ledger, request(1)).await);
 
-        let ids = Candidates { current: request(2), previous: Some(previous), basis: None };
+        let ids = Candidates { current: request(2), previous: Some(previous), rule_names: None };
         let (side, retry) = other.ledger.begin_either(ids).await.unwrap();
 
         assert_eq!((side, completed(retry)), (Side::Current, paid));
@@ -154,7 +154,7 @@ async fn an_attempt_that_comes_back_under_its_previous_id_is_not_resent_beside_a
     late.ready().await;
     unknown(begin(&late.ledger, request(1)).await);
 
-    let ids = Candidates { current: request(2), previous: Some(takeover(1, 3)), basis: None };
+    let ids = Candidates { current: request(2), previous: Some(takeover(1, 3)), rule_names: None };
     let (side, retry) = other.ledger.begin_either(ids).await.unwrap();
 
     assert!(matches!((side, &retry), (Side::Current, Begun::InProgress)), "{retry:?}");

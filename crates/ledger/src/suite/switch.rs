@@ -10,7 +10,7 @@ use super::{
         COMPLETED, MARGIN, answer, completed, other, owner, patient, request, takeover, unknown,
     },
 };
-use crate::{Basis, Begin, Begun, Candidates, Conflict, Generation, KeyRules, Ledger, Side};
+use crate::{Begin, Begun, Candidates, Conflict, Generation, KeyRules, Ledger, RuleNames, Side};
 
 /// Rules that want the ids named by one letter. Their text is the active letter, then `!` between the steps
 /// of a switch, or `+` after an attempt under an inactive id.
@@ -118,7 +118,11 @@ pub async fn equal_ids_are_one_key<H: Harness>() {
 /// Returns once new keys get the `wanted` id.
 async fn switch(ledger: &Arc<dyn Ledger>, wanted: u8) {
     ledger.change_rules(Arc::new(Wants(wanted))).await.unwrap();
-    let ids = Candidates { current: patient(0), previous: None, basis: Some(basis(wanted, None)) };
+    let ids = Candidates {
+        current: patient(0),
+        previous: None,
+        rule_names: Some(rule_names(wanted, None)),
+    };
     while ledger.begin_either(ids.clone()).await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -135,16 +139,16 @@ async fn pay(ledger: &Arc<dyn Ledger>, key: u8) -> Side {
 fn both(old: Begin) -> Candidates {
     let key = KeyId::from_bytes([old.key.as_bytes()[0] + DISTANCE; 32]);
     let current = Begin { key, ..old.clone() };
-    Candidates { current, previous: Some(old), basis: Some(basis(NEW, Some(OLD))) }
+    Candidates { current, previous: Some(old), rule_names: Some(rule_names(NEW, Some(OLD))) }
 }
 
 fn only_old(current: Begin) -> Candidates {
-    Candidates { current, previous: None, basis: Some(basis(OLD, None)) }
+    Candidates { current, previous: None, rule_names: Some(rule_names(OLD, None)) }
 }
 
-fn basis(current: u8, previous: Option<u8>) -> Arc<Basis> {
+fn rule_names(current: u8, previous: Option<u8>) -> Arc<RuleNames> {
     let name = |letter| char::from(letter).to_string();
-    Arc::new(Basis {
+    Arc::new(RuleNames {
         route: "charges".into(),
         current: name(current),
         previous: previous.map(name),
@@ -178,7 +182,7 @@ impl KeyRules for Wants {
         Some(Arc::new(Active(stored[0])))
     }
 
-    fn prolong(&self, stored: &[u8], _basis: &Basis, _now: Timestamp) -> Option<Vec<u8>> {
+    fn prolong(&self, stored: &[u8], _rule_names: &RuleNames, _now: Timestamp) -> Option<Vec<u8>> {
         (!stored.ends_with(b"+")).then(|| vec![stored[0], b'+'])
     }
 }
@@ -186,10 +190,10 @@ impl KeyRules for Wants {
 // === impl Active ===
 
 impl Generation for Active {
-    fn active(&self, basis: Option<&Basis>) -> Option<Side> {
-        if basis?.current.as_bytes() == [self.0] {
+    fn active(&self, rule_names: Option<&RuleNames>) -> Option<Side> {
+        if rule_names?.current.as_bytes() == [self.0] {
             return Some(Side::Current);
         }
-        (basis?.previous.as_ref()?.as_bytes() == [self.0]).then_some(Side::Previous)
+        (rule_names?.previous.as_ref()?.as_bytes() == [self.0]).then_some(Side::Previous)
     }
 }

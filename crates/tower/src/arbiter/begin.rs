@@ -59,7 +59,7 @@ impl Arbiter {
             previous: previous
                 .as_ref()
                 .map(|(own, queue)| request(own, call, queue, is_over_limit)),
-            basis: call.basis.clone(),
+            rule_names: call.rule_names.clone(),
         };
         let started = Instant::now();
         let span = call.trace.begin(Step::Begin);

@@ -17,7 +17,7 @@ use oncegate_core::{
     domain::{Annex, Fingerprint, IdempotencyKey, KeyId, Link, Origin, Subject},
     telemetry::{KeyNaming, RouteMetrics, trace::Trace},
 };
-use oncegate_ledger::{Basis, Hold, KeyState, Takeover};
+use oncegate_ledger::{Hold, KeyState, RuleNames, Takeover};
 use tokio::time::Instant;
 
 use super::{Inquiry, Policy, Refusal, Share};
@@ -43,7 +43,7 @@ pub(crate) struct KeyedCall {
 
     pub(crate) policy: Arc<Policy>,
     /// Names the key rules that made the ids, so that the ledger can refuse ids from outdated rules.
-    pub(crate) basis: Option<Arc<Basis>>,
+    pub(crate) rule_names: Option<Arc<RuleNames>>,
     /// How long to wait for another request with this key. `None` refuses this one at once.
     pub(crate) wait_until: Option<Instant>,
     /// When the request arrived. Only set for a request without a key. Such a request is a duplicate if the record

@@ -120,7 +120,7 @@ fn call(
         stored_key: None,
         annex: None,
         policy: Arc::clone(keyless.map_or(&settings.policy, |keyless| &keyless.policy)),
-        basis: settings.basis.clone(),
+        rule_names: settings.rule_names.clone(),
         wait_until: settings.wait.map(|wait| Instant::now() + wait),
         arrived_at: keyless.map(|_| arrival(parts)),
         pauses_within: recovery.pauses_within(),

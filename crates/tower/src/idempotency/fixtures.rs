@@ -98,7 +98,7 @@ impl Protection {
             reused_status: None,
             opens_gate: OpensGate::Layer,
             previous: None,
-            basis: None,
+            rule_names: None,
         }
     }
 }

@@ -25,7 +25,7 @@ use std::{
 };
 
 use oncegate_core::domain::{CallerRule, KeyId, KeySources, Secret, Timestamp};
-use oncegate_ledger::{Basis, Conflict, ConflictKind, Finding, Generation, KeyRules};
+use oncegate_ledger::{Conflict, ConflictKind, Finding, Generation, KeyRules, RuleNames};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -330,8 +330,8 @@ impl KeyRules for KeyRuleSet {
         Some(Arc::new(ActiveIds::read(stored)))
     }
 
-    fn prolong(&self, stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
-        Self::prolonged(stored, basis, now)
+    fn prolong(&self, stored: &[u8], rule_names: &RuleNames, now: Timestamp) -> Option<Vec<u8>> {
+        Self::prolonged(stored, rule_names, now)
     }
 
     fn needs_census(&self) -> bool {

@@ -191,7 +191,7 @@ impl KeyRuleSet {
         let mut routes: HashMap<_, Vec<_>> = HashMap::new();
         for route in self.all_routes() {
             if let Some(keys) = &route.keys {
-                routes.entry(keys.basis(&self.sample)).or_default().push(route);
+                routes.entry(keys.rule_name(&self.sample)).or_default().push(route);
             }
         }
         routes

@@ -6,7 +6,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Basis, Conflict, Finding, Generation, KeyRules, MAX_RULES_BYTES};
+use oncegate_ledger::{Conflict, Finding, Generation, KeyRules, MAX_RULES_BYTES, RuleNames};
 use parking_lot::Mutex;
 
 use super::{
@@ -163,8 +163,8 @@ impl KeyRules for SharedRules {
         Some(Arc::new(ActiveIds::read(stored)))
     }
 
-    fn prolong(&self, stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
-        KeyRuleSet::prolonged(stored, basis, now)
+    fn prolong(&self, stored: &[u8], rule_names: &RuleNames, now: Timestamp) -> Option<Vec<u8>> {
+        KeyRuleSet::prolonged(stored, rule_names, now)
     }
 
     fn needs_census(&self) -> bool {

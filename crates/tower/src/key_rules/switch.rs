@@ -11,7 +11,7 @@ use std::{
 };
 
 use oncegate_core::domain::Timestamp;
-use oncegate_ledger::{Basis, Conflict, ConflictKind, Finding, Generation, KeyRules, Side};
+use oncegate_ledger::{Conflict, ConflictKind, Finding, Generation, KeyRules, RuleNames, Side};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -24,7 +24,7 @@ use super::{
 /// Attempts under inactive ids are noted at most this often. [`ROLLING_RESTART`] covers the rest.
 pub(super) const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
 
-/// Keys can exist under two ids. Each is named by [`Keys::basis`].
+/// Keys can exist under two ids. Each is named by [`Keys::rule_name`].
 ///
 /// The list can have a switch twice. Attempts move the time of its first entry, and the census that of its
 /// second. The later one ends the wait.
@@ -56,8 +56,10 @@ impl Switch {
         self.kept.map(|kept| self.since.after(kept + ROLLING_RESTART))
     }
 
-    fn is_known_to(&self, basis: &Basis) -> bool {
-        [&self.active, &self.inactive].into_iter().all(|name| names(basis).any(|own| own == name))
+    fn is_known_to(&self, rule_names: &RuleNames) -> bool {
+        [&self.active, &self.inactive]
+            .into_iter()
+            .all(|name| names(rule_names).any(|own| own == name))
     }
 
     pub(super) fn is_same(&self, other: &Self) -> bool {
@@ -65,8 +67,8 @@ impl Switch {
     }
 }
 
-fn names(basis: &Basis) -> impl Iterator<Item = &String> {
-    [&basis.current].into_iter().chain(&basis.previous)
+fn names(rule_names: &RuleNames) -> impl Iterator<Item = &String> {
+    [&rule_names.current].into_iter().chain(&rule_names.previous)
 }
 
 // === impl ActiveIds ===
@@ -85,34 +87,36 @@ impl ActiveIds {
                 switches.entry(name.clone()).or_default().push(switch.clone());
             }
         }
-        let active = stored.all_keys().map(|keys| keys.basis(&stored.sample)).collect();
+        let active = stored.all_keys().map(|keys| keys.rule_name(&stored.sample)).collect();
         Self { active, switches, is_untouched: stored.switches.is_none() }
     }
 
-    fn switches_of<'a>(&'a self, basis: &'a Basis) -> impl Iterator<Item = &'a Switch> {
-        names(basis).filter_map(|name| self.switches.get(name)).flatten()
+    fn switches_of<'a>(&'a self, rule_names: &'a RuleNames) -> impl Iterator<Item = &'a Switch> {
+        names(rule_names).filter_map(|name| self.switches.get(name)).flatten()
     }
 
-    fn side(&self, basis: &Basis) -> Option<Side> {
-        if self.active.contains(&basis.current) {
+    fn side(&self, rule_names: &RuleNames) -> Option<Side> {
+        if self.active.contains(&rule_names.current) {
             return Some(Side::Current);
         }
-        self.active.contains(before_move(basis.previous.as_ref()?)).then_some(Side::Previous)
+        self.active.contains(before_move(rule_names.previous.as_ref()?)).then_some(Side::Previous)
     }
 }
 
 impl Generation for ActiveIds {
-    fn active(&self, basis: Option<&Basis>) -> Option<Side> {
-        if self.is_untouched && basis.is_none_or(|basis| basis.previous.is_none()) {
+    fn active(&self, rule_names: Option<&RuleNames>) -> Option<Side> {
+        if self.is_untouched && rule_names.is_none_or(|rule_names| rule_names.previous.is_none()) {
             return Some(Side::Current);
         }
-        let basis = basis?;
-        self.side(basis).filter(|_| self.switches_of(basis).all(|switch| switch.is_known_to(basis)))
+        let rule_names = rule_names?;
+        self.side(rule_names)
+            .filter(|_| self.switches_of(rule_names).all(|switch| switch.is_known_to(rule_names)))
     }
 
-    fn has_inactive(&self, basis: &Basis) -> bool {
+    fn has_inactive(&self, rule_names: &RuleNames) -> bool {
         // `keys rebind` can make the previous ids active, although the others can have keys.
-        self.switches_of(basis).next().is_some() || self.side(basis) == Some(Side::Previous)
+        self.switches_of(rule_names).next().is_some()
+            || self.side(rule_names) == Some(Side::Previous)
     }
 }
 
@@ -120,7 +124,7 @@ impl Generation for ActiveIds {
 
 impl Keys {
     /// Names all that turns a caller's key into an id. Routes that share their keys have the same name.
-    pub(super) fn basis(&self, sample: &str) -> String {
+    pub(super) fn rule_name(&self, sample: &str) -> String {
         let Self { namespace, scope, .. } = self;
         let from =
             self.key_from.as_deref().filter(|_| self.ignores_client_key()).unwrap_or_default();
@@ -132,9 +136,10 @@ impl Keys {
 
 impl KeyRuleSet {
     /// What the requests of each route tell the ledger about their ids.
-    pub fn bases(&self) -> Vec<Option<Arc<Basis>>> {
-        let name =
-            |rules: &Self, at: usize| Some(rules.routes[at].keys.as_ref()?.basis(&rules.sample));
+    pub fn bases(&self) -> Vec<Option<Arc<RuleNames>>> {
+        let name = |rules: &Self, at: usize| {
+            Some(rules.routes[at].keys.as_ref()?.rule_name(&rules.sample))
+        };
         let bases = self.routes.iter().enumerate().map(|(at, route)| {
             let current = name(self, at)?;
             let previous = self.previous.as_ref().and_then(|rules| {
@@ -144,7 +149,7 @@ impl KeyRuleSet {
                     .map(|old| if moves { format!("{old}{MOVES_TO}{current}") } else { old })
             });
             let previous = previous.filter(|previous| *previous != current);
-            Some(Arc::new(Basis { route: route.name.clone(), current, previous }))
+            Some(Arc::new(RuleNames { route: route.name.clone(), current, previous }))
         });
         bases.collect()
     }
@@ -164,8 +169,10 @@ impl KeyRuleSet {
         match self.previous.as_deref() {
             Some(previous) if previous.sample == self.sample => {
                 let ids = ActiveIds::of(stored);
-                for (at, basis) in self.bases().into_iter().enumerate() {
-                    if basis.is_some_and(|basis| ids.side(&basis) == Some(Side::Previous)) {
+                for (at, rule_names) in self.bases().into_iter().enumerate() {
+                    if rule_names
+                        .is_some_and(|rule_names| ids.side(&rule_names) == Some(Side::Previous))
+                    {
                         own.routes[at].revert(&previous.routes[at], stored);
                     }
                 }
@@ -184,7 +191,7 @@ impl KeyRuleSet {
         let Some(mut switches) = self.switches.take() else { return };
         let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
         for keys in self.all_keys() {
-            by_name.entry(keys.basis(&self.sample)).or_default().push(keys.kept);
+            by_name.entry(keys.rule_name(&self.sample)).or_default().push(keys.kept);
         }
         for switch in &mut switches {
             for kept in by_name.get(&switch.active).into_iter().flatten() {
@@ -201,12 +208,12 @@ impl KeyRuleSet {
             return of_webhooks;
         }
         let ids = ActiveIds::of(stored);
-        let conflicts = self.bases().into_iter().flatten().filter_map(|basis| {
-            let switch = ids.switches_of(&basis).find(|switch| !switch.is_known_to(&basis))?;
+        let conflicts = self.bases().into_iter().flatten().filter_map(|rule_names| {
+            let switch = ids.switches_of(&rule_names).find(|switch| !switch.is_known_to(&rule_names))?;
             let wait = self.wait_for(stored, switch);
             let text = format!(
                 "route `{}` has keys from before and after a change, so it needs both values {wait}",
-                basis.route
+                rule_names.route
             );
             Some(Conflict::new(ConflictKind::NeedsBothValues, text))
         });
@@ -215,14 +222,15 @@ impl KeyRuleSet {
 
     /// `client_key: ignore` renames the ids of a route, which would hide a switch under their old name.
     fn order_conflicts(&self, stored: &Self, ids: &ActiveIds) -> Vec<Conflict> {
-        let conflicts = self.bases().into_iter().enumerate().filter_map(|(at, basis)| {
-            let basis = basis.filter(|own| !names(own).any(|name| ids.active.contains(name)))?;
+        let conflicts = self.bases().into_iter().enumerate().filter_map(|(at, rule_names)| {
+            let rule_names =
+                rule_names.filter(|own| !names(own).any(|name| ids.active.contains(name)))?;
             self.routes[at].keys.as_ref().filter(|keys| keys.ignores_client_key())?;
             let switch = [self].into_iter().chain(self.previous.as_deref()).find_map(|rules| {
-                let name = rules.routes[at].keys.as_ref()?.comparing().basis(&rules.sample);
+                let name = rules.routes[at].keys.as_ref()?.comparing().rule_name(&rules.sample);
                 ids.switches.get(&name)?.first()
             })?;
-            let (route, wait) = (&basis.route, self.wait_for(stored, switch));
+            let (route, wait) = (&rule_names.route, self.wait_for(stored, switch));
             Some(format!("route `{route}` changes its ids, so it can't add `client_key` {wait}"))
         });
         conflicts.map(Conflict::other).collect()
@@ -253,14 +261,19 @@ impl KeyRuleSet {
     /// In a rebind, a switch that these rules want stays made, or the old file would be accepted again.
     pub(super) fn switched_as(self, stored: &Self) -> Self {
         let ids = ActiveIds::of(stored);
-        let changing: Vec<_> =
-            self.bases().into_iter().flatten().filter(|basis| basis.previous.is_some()).collect();
-        if !changing.iter().any(|basis| ids.side(basis) == Some(Side::Current)) {
+        let changing: Vec<_> = self
+            .bases()
+            .into_iter()
+            .flatten()
+            .filter(|rule_names| rule_names.previous.is_some())
+            .collect();
+        if !changing.iter().any(|rule_names| ids.side(rule_names) == Some(Side::Current)) {
             return self;
         }
         let mut own = self.active_in(stored);
         if let Some(switches) = &mut own.switches {
-            switches.retain(|switch| changing.iter().any(|basis| switch.is_known_to(basis)));
+            switches
+                .retain(|switch| changing.iter().any(|rule_names| switch.is_known_to(rule_names)));
         }
         own
     }
@@ -269,7 +282,9 @@ impl KeyRuleSet {
     pub(super) fn wish(&self) -> Vec<u8> {
         let bases = self.bases().into_iter().flatten();
         let pairs: BTreeSet<_> = bases
-            .filter_map(|basis| Some(format!("{}>{}", basis.previous.as_ref()?, basis.current)))
+            .filter_map(|rule_names| {
+                Some(format!("{}>{}", rule_names.previous.as_ref()?, rule_names.current))
+            })
             .collect();
         let text = pairs.into_iter().fold(self.sample.clone(), |text, pair| text + &pair);
         short_digest(text.as_bytes()).into_bytes()
@@ -280,10 +295,12 @@ impl KeyRuleSet {
         let previous = self.previous.as_ref()?;
         let mut stored = Self::parse(stored).ok()?;
         let ids = ActiveIds::of(&stored);
-        let wanted = self.bases().into_iter().zip(&self.routes).filter_map(|(basis, route)| {
-            let basis = basis.filter(|basis| ids.side(basis) == Some(Side::Previous))?;
-            Some((before_move(basis.previous.as_ref()?).to_owned(), route.keys.as_ref()?))
-        });
+        let wanted =
+            self.bases().into_iter().zip(&self.routes).filter_map(|(rule_names, route)| {
+                let rule_names =
+                    rule_names.filter(|rule_names| ids.side(rule_names) == Some(Side::Previous))?;
+                Some((before_move(rule_names.previous.as_ref()?).to_owned(), route.keys.as_ref()?))
+            });
         let wanted: HashMap<_, _> = wanted.collect();
         let is_done = wanted.is_empty() && stored.sample == self.sample;
         if is_done || stored.sample != previous.sample || !self.switch_conflicts(&stored).is_empty()
@@ -296,25 +313,32 @@ impl KeyRuleSet {
         let mut renamed = HashMap::new();
         let former = stored.former.iter_mut().map(|former| &mut former.rules);
         for keys in stored.routes.iter_mut().chain(former).filter_map(|old| old.keys.as_mut()) {
-            let inactive = keys.basis(&previous.sample);
+            let inactive = keys.rule_name(&previous.sample);
             // A former route can be from before `client_key: ignore`.
-            let ignoring = keys.ignoring().basis(&previous.sample);
+            let ignoring = keys.ignoring().rule_name(&previous.sample);
             if let Some(new) = wanted.get(&inactive).or(wanted.get(&ignoring)) {
                 keys.scope.clone_from(&new.scope);
                 keys.scope_missing.clone_from(&new.scope_missing);
             }
-            let active = keys.basis(&self.sample);
+            let active = keys.rule_name(&self.sample);
             if active != inactive && renamed.insert(inactive.clone(), active.clone()).is_none() {
                 switches.push(Switch { active, inactive, since: now, kept: keys.kept });
             }
         }
-        for (basis, route) in self.bases().iter().zip(&self.routes) {
-            if let Some(basis) = basis.as_ref().filter(|own| ids.side(own) == Some(Side::Previous))
-                && let Some(inactive) = basis.previous.clone().filter(|id| id.contains(MOVES_TO))
+        for (rule_names, route) in self.bases().iter().zip(&self.routes) {
+            if let Some(rule_names) =
+                rule_names.as_ref().filter(|own| ids.side(own) == Some(Side::Previous))
+                && let Some(inactive) =
+                    rule_names.previous.clone().filter(|id| id.contains(MOVES_TO))
             {
                 let mut all = stored.move_route(route)?.into_iter();
                 let kept = all.try_fold(Duration::ZERO, |longest, kept| Some(longest.max(kept?)));
-                switches.push(Switch { active: basis.current.clone(), inactive, since: now, kept });
+                switches.push(Switch {
+                    active: rule_names.current.clone(),
+                    inactive,
+                    since: now,
+                    kept,
+                });
             }
         }
         // This drops a switch that is taken back. That of a removed route stays.
@@ -332,9 +356,14 @@ impl KeyRuleSet {
     }
 
     /// See [`KeyRules::prolong`].
-    pub(super) fn prolonged(stored: &[u8], basis: &Basis, now: Timestamp) -> Option<Vec<u8>> {
+    pub(super) fn prolonged(
+        stored: &[u8],
+        rule_names: &RuleNames,
+        now: Timestamp,
+    ) -> Option<Vec<u8>> {
         let mut stored = Self::parse(stored).ok()?;
-        let switch = stored.switches.iter_mut().flatten().find(|own| own.is_known_to(basis))?;
+        let switch =
+            stored.switches.iter_mut().flatten().find(|own| own.is_known_to(rule_names))?;
         if now < switch.since.after(PROLONG_INTERVAL) {
             return None;
         }
@@ -353,10 +382,11 @@ impl KeyRuleSet {
     pub(super) fn progress(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
         let Ok(stored) = Self::read(stored, past) else { return Vec::new() };
         let ids = ActiveIds::of(&stored);
-        let changing = self.bases().into_iter().flatten().filter(|basis| basis.previous.is_some());
-        let findings = changing.filter_map(|basis| {
-            let subject = format!("key ids of `{}`", basis.route);
-            Some(match (ids.active(Some(&basis))?, ids.switches_of(&basis).next()) {
+        let changing =
+            self.bases().into_iter().flatten().filter(|rule_names| rule_names.previous.is_some());
+        let findings = changing.filter_map(|rule_names| {
+            let subject = format!("key ids of `{}`", rule_names.route);
+            Some(match (ids.active(Some(&rule_names))?, ids.switches_of(&rule_names).next()) {
                 (Side::Previous, _) => Finding::warn(
                     subject,
                     "new keys get the previous ids until all gateways run with this change",

@@ -144,7 +144,7 @@ impl World {
             },
             stored_key: None,
             annex: None,
-            basis: None,
+            rule_names: None,
             arrived_at: None,
             pauses_within: None,
             heals_within: None,

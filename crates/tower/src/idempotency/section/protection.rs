@@ -11,7 +11,7 @@ use oncegate_core::{
         forms::{GIB, HEADER, HEADERS, MIB, NAME},
     },
 };
-use oncegate_ledger::Basis;
+use oncegate_ledger::RuleNames;
 
 use super::{
     RouteParts,
@@ -243,7 +243,7 @@ section! {
         pub errors: ErrorFormat => Some(route.errors),
         pub opens_gate: OpensGate => Some(OpensGate::Service),
         /// Lets the ledger refuse ids by outdated rules. Set when the route is built.
-        pub basis: Option<Arc<Basis>> => Some(None),
+        pub rule_names: Option<Arc<RuleNames>> => Some(None),
     }
 }
 

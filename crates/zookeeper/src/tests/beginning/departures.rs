@@ -84,7 +84,7 @@ async fn answers_that_left_are_replayed_without_a_session() {
         [(1, None, Side::Current), (1, Some(2), Side::Current), (2, Some(1), Side::Previous)]
     {
         let (current, previous) = (request(current), previous.map(request));
-        let ids = Candidates { current, previous, basis: None };
+        let ids = Candidates { current, previous, rule_names: None };
         let (side, begun) = ledger.begin_either(ids).await.unwrap();
         assert_eq!((side, &completed(begun).response), (expected, &answer("receipt")));
     }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
-    Basis, Begin, Begun, Candidates, Conflict, CurrentRules, Generation, KeyRules, Ledger as _,
+    Begin, Begun, Candidates, Conflict, CurrentRules, Generation, KeyRules, Ledger as _, RuleNames,
     Side, Takeover,
     stored_rules::lacks_active_id,
     suite::requests::{owner, request, unknown},
@@ -51,7 +51,7 @@ fn with_id(name: &str, key: u8) -> Begin {
 }
 
 fn ids(key: u8, current: &str, previous: Option<&str>) -> Candidates {
-    let basis = Basis {
+    let rule_names = RuleNames {
         route: "charges".into(),
         current: current.to_owned(),
         previous: previous.map(str::to_owned),
@@ -59,7 +59,7 @@ fn ids(key: u8, current: &str, previous: Option<&str>) -> Candidates {
     Candidates {
         current: with_id(current, key),
         previous: previous.map(|name| with_id(name, key)),
-        basis: Some(Arc::new(basis)),
+        rule_names: Some(Arc::new(rule_names)),
     }
 }
 
@@ -188,10 +188,10 @@ impl KeyRules for Rules {
 // === impl Active ===
 
 impl Generation for Active {
-    fn active(&self, basis: Option<&Basis>) -> Option<Side> {
-        if basis?.current.as_bytes() == self.0 {
+    fn active(&self, rule_names: Option<&RuleNames>) -> Option<Side> {
+        if rule_names?.current.as_bytes() == self.0 {
             return Some(Side::Current);
         }
-        (basis?.previous.as_ref()?.as_bytes() == self.0).then_some(Side::Previous)
+        (rule_names?.previous.as_ref()?.as_bytes() == self.0).then_some(Side::Previous)
     }
 }

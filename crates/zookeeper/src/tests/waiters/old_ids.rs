@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Timestamp};
 use oncegate_ledger::{
-    Basis, Candidates, Conflict, Generation, KeyRules, Ledger as _, Side,
+    Candidates, Conflict, Generation, KeyRules, Ledger as _, RuleNames, Side,
     suite::requests::{UNKNOWN, answer, completed, executing, owner, request, takeover},
 };
 use tokio::time::{sleep, timeout};
@@ -36,8 +36,8 @@ enum Retry {
 /// The old id is that of key 1, and the new id that of key 2.
 pub(super) fn ids() -> Candidates {
     let (current, previous) = ("new".to_owned(), Some("old".to_owned()));
-    let basis = Some(Arc::new(Basis { route: "charges".to_owned(), current, previous }));
-    Candidates { current: takeover(2, 2), previous: Some(takeover(1, 2)), basis }
+    let rule_names = Some(Arc::new(RuleNames { route: "charges".to_owned(), current, previous }));
+    Candidates { current: takeover(2, 2), previous: Some(takeover(1, 2)), rule_names }
 }
 
 /// Leaves key 1 unknown, and then switches the ids.
@@ -172,13 +172,13 @@ impl KeyRules for Switched {
         Some(Arc::new(Self))
     }
 
-    fn prolong(&self, stored: &[u8], _basis: &Basis, _now: Timestamp) -> Option<Vec<u8>> {
+    fn prolong(&self, stored: &[u8], _rule_names: &RuleNames, _now: Timestamp) -> Option<Vec<u8>> {
         (stored != PROLONGED).then(|| PROLONGED.to_vec())
     }
 }
 
 impl Generation for Switched {
-    fn active(&self, _basis: Option<&Basis>) -> Option<Side> {
+    fn active(&self, _rule_names: Option<&RuleNames>) -> Option<Side> {
         Some(Side::Current)
     }
 }
