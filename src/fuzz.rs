@@ -11,7 +11,7 @@ use oncegate_core::{
     telemetry::trace::Tracer,
 };
 use oncegate_ledger::backend::{IfInUse, Opened};
-use oncegate_tower::watch::Tally;
+use oncegate_tower::counts::Tally;
 use serde_json::Value;
 use tower::ServiceExt;
 

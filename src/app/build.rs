@@ -9,10 +9,10 @@ use oncegate_core::{
 };
 use oncegate_tower::{
     arbiter::Arbiter,
+    counts::Tally,
     idempotency::{Protection, Shared},
     message::problem::{KnownOutcome, Problem},
     routing::Disputes,
-    watch::Tally,
 };
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

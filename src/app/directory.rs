@@ -9,11 +9,11 @@ use oncegate_core::domain::{
 use oncegate_ledger::{BoxFuture, Counts, Entry, KeyState};
 use oncegate_tower::{
     arbiter::{Arbiter, Disposition, Inquired, Replays, Responses},
+    counts::{Observations, Tally},
     idempotency::{
         Mode, Protection,
         identify::{IdRules, KeyKind, without_repeats},
     },
-    watch::{Observations, Tally},
 };
 use tokio::sync::{mpsc, oneshot, watch};
 

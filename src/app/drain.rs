@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use oncegate_ledger::Ledger;
 use oncegate_tower::{
     arbiter::{Arbiter, Quota},
-    watch::Tally,
+    counts::Tally,
 };
 use tokio::{
     select,

@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{KeyRules, Operator};
-use oncegate_tower::{key_rules::shared::SharedRules, routing::Disputes, watch::Observations};
+use oncegate_tower::{counts::Observations, key_rules::shared::SharedRules, routing::Disputes};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 

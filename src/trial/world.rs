@@ -12,9 +12,9 @@ use oncegate_core::{
 use oncegate_ledger::backend::{IfInUse, OpenError, Opened};
 use oncegate_tower::{
     arbiter::Arbiter,
+    counts::Tally,
     idempotency::RouteVerifier,
     message::problem::{KnownOutcome, Problem},
-    watch::Tally,
 };
 use tower::ServiceExt;
 

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 use oncegate_core::domain::{KeyId, Timestamp};
 use oncegate_ledger::Entry;
-use oncegate_tower::watch::{Row, Table};
+use oncegate_tower::counts::{Row, Table};
 
 use super::{Api, view};
 use crate::admin::{

@@ -3,7 +3,7 @@
 use axum::extract::{RawQuery, State};
 use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_ledger::{Counts, Observed, RouteCounts};
-use oncegate_tower::watch::Row;
+use oncegate_tower::counts::Row;
 
 use super::{
     Answered, Api, answer,

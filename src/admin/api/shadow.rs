@@ -2,7 +2,7 @@
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::Counts;
-use oncegate_tower::watch::Observations;
+use oncegate_tower::counts::Observations;
 
 use crate::admin::{
     Directory,

@@ -1,6 +1,6 @@
 //! Divides the requests that did not run by what they got, for the headlines of the report.
 
-use oncegate_tower::watch::Row;
+use oncegate_tower::counts::Row;
 
 use crate::admin::{
     Directory,

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use oncegate_tower::{
+    counts::{Objection, Observations, Place},
     idempotency::Protection,
     routing::pattern::PathPattern,
-    watch::{Objection, Observations, Place},
 };
 
 use crate::{

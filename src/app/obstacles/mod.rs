@@ -10,8 +10,8 @@ use http::Method;
 use oncegate_core::domain::{Clock, Timestamp};
 use oncegate_ledger::Counts;
 use oncegate_tower::{
+    counts::{Objection, Observations, Obstacle, Place, Sightings},
     idempotency::{Mode, Protection},
-    watch::{Objection, Observations, Obstacle, Place, Sightings},
 };
 
 use self::cure::Cures;

@@ -10,7 +10,7 @@ use oncegate_ledger::{
     Observed,
     backend::{IfInUse, Opened},
 };
-use oncegate_tower::watch::Tally;
+use oncegate_tower::counts::Tally;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::sleep,

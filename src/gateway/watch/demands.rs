@@ -4,7 +4,7 @@ use std::{any::Any, collections::BTreeSet};
 
 use oncegate_core::domain::{KeyFormat, KeySources, Presence};
 use oncegate_ledger::codec::StoredRecipe;
-use oncegate_tower::{idempotency::Protection, watch::Objection};
+use oncegate_tower::{counts::Objection, idempotency::Protection};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 

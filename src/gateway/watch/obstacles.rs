@@ -2,9 +2,9 @@
 
 use http::{Method, StatusCode};
 use oncegate_tower::{
+    counts::{MASK, Objection, Obstacle, Place, Tally, masked_request_path},
     idempotency::{Protection, identify::Reason},
     routing::{Matcher, path},
-    watch::{MASK, Objection, Obstacle, Place, Tally, masked_request_path},
 };
 
 use super::Demands;

@@ -9,9 +9,9 @@ use oncegate_ledger::CallerTag;
 use oncegate_tower::{
     arbiter::Disposition,
     call::{NotSentByBalancer, UpstreamError},
+    counts::{Objection, Place, Summary},
     idempotency::{Meaning, identify::Reason},
     message::{Overflow, Passed, RequestId, Tap},
-    watch::{Objection, Place, Summary},
 };
 use tokio::time::Instant;
 

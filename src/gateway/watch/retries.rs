@@ -4,8 +4,8 @@ use http::StatusCode;
 use oncegate_ledger::Takeover;
 use oncegate_tower::{
     arbiter::Disposition,
+    counts::Row,
     idempotency::{Protection, identify::KeyKind},
-    watch::Row,
 };
 
 /// Whether a retry would get a stored error or 409, unless that is its client's own decline.

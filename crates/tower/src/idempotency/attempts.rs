@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::Protection;
 use crate::{
     arbiter::{Disposition, Execution},
-    watch::{Cause, Results, Tally},
+    counts::{Cause, Results, Tally},
 };
 
 /// Counts the requests of one route.

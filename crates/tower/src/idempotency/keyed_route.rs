@@ -13,7 +13,7 @@ use oncegate_core::{
 use super::{
     Attempts, ByteCounter, Protection, Recovery, Shared, graphql::GraphqlNotice, held_back,
 };
-use crate::{arbiter::TIME_TO_DECIDE, watch::LogLimit};
+use crate::{arbiter::TIME_TO_DECIDE, counts::LogLimit};
 
 /// What all requests of a route need. Behind one pointer, because each request clones the service.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ mod tests;
 use std::{collections::BTreeMap, time::Duration};
 
 use oncegate_core::domain::Timestamp;
-use oncegate_tower::watch::{Row, Table};
+use oncegate_tower::counts::{Row, Table};
 
 use crate::admin::types::{self, Report};
 

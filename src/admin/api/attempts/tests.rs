@@ -9,8 +9,8 @@ use oncegate_core::{
 };
 use oncegate_ledger::{BoxFuture, Counts, Day, Earlier, LedgerError, Watch, WatchedRequest};
 use oncegate_tower::{
+    counts::Tally,
     idempotency::{self, Protection},
-    watch::Tally,
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};

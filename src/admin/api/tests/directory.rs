@@ -8,7 +8,7 @@ use std::{
 use http::header;
 use oncegate_core::domain::{KeyId, NotResent, Probed, StoredKey, Timestamp, Unidentified};
 use oncegate_ledger::{BoxFuture, Counts, Entry};
-use oncegate_tower::{arbiter::Inquired, watch::Observations};
+use oncegate_tower::{arbiter::Inquired, counts::Observations};
 
 use crate::admin::{
     Directory, KeyName, NameError, Reloaded, Unready,

@@ -1,6 +1,6 @@
 //! Says whether a held-back request keeps a buyer from paying, or would have been a second payment.
 
-use oncegate_tower::watch::Row;
+use oncegate_tower::counts::Row;
 
 use super::{Evidence, days};
 use crate::admin::{

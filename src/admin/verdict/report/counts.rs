@@ -1,6 +1,6 @@
 //! The counts of a report, each with its meaning.
 
-use oncegate_tower::watch::Row;
+use oncegate_tower::counts::Row;
 
 use super::{blocked::unpaid_orders, shadow::routes_with};
 use crate::admin::{

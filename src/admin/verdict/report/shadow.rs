@@ -1,6 +1,6 @@
 //! Says whether each route in shadow mode is ready for protection, and what to fix first.
 
-use oncegate_tower::watch::Objection;
+use oncegate_tower::counts::Objection;
 
 use super::days;
 use crate::admin::{

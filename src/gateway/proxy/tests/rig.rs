@@ -12,10 +12,10 @@ use oncegate_core::{
 };
 use oncegate_embedded::{self as embedded, Embedded};
 use oncegate_tower::{
+    counts::Tally,
     idempotency::{Mode, Protection, Shared},
     message::{ErrorFormat, headers::TrustedProxies},
     routing::{Matcher, pattern::PathPattern},
-    watch::Tally,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

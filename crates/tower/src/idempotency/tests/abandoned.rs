@@ -8,7 +8,7 @@ use tokio::{
 };
 
 use super::*;
-use crate::watch::{Row, Tally};
+use crate::counts::{Row, Tally};
 
 /// Otherwise an API that is slower than its clients would seem to have no successes.
 #[tokio::test(start_paused = true)]

@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::*;
 use crate::{
     call::Guarantee,
+    counts::{Row, Tally},
     routing::{Dispute, Disputes, KeyPlace, Matcher, pattern::PathPattern},
-    watch::{Row, Tally},
 };
 
 const START: Timestamp = Timestamp::from_millis(1_700_000_000_000);

@@ -3,7 +3,7 @@
 use oncegate_ledger::RouteCounts;
 
 use super::*;
-use crate::watch::Row;
+use crate::counts::Row;
 
 fn at(millis: u64) -> Timestamp {
     Timestamp::from_millis(millis)
