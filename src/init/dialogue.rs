@@ -9,7 +9,7 @@ use super::{
     kind::Kind,
     order, platform,
     question::{NONE, Question},
-    recipe::{Existing, Recipe},
+    recipe::{Existing, RouteRecipe},
     stripe,
 };
 
@@ -73,7 +73,7 @@ impl Draft<'_> {
         if kind.is_provider() {
             return self.provider(kind, existing);
         }
-        self.recipe.set("references", Recipe::NO_REFERENCES);
+        self.recipe.set("references", RouteRecipe::NO_REFERENCES);
         let upstream = self.upstream(existing)?;
         let flags = &self.arguments.flags;
         if kind == Kind::Order {

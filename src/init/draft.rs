@@ -9,7 +9,7 @@ use super::{
     kind::Kind,
     login, path,
     question::{Ask, NONE, Question},
-    recipe::{self, FirstVerifier, Recipe},
+    recipe::{self, FirstVerifier, RouteRecipe},
     typed,
 };
 use crate::{config, verifier};
@@ -19,7 +19,7 @@ pub(super) struct Draft<'a> {
     pub(super) arguments: &'a Init,
     pub(super) environment: &'a dyn Environment,
     pub(super) ask: Ask<'a>,
-    pub(super) recipe: Recipe,
+    pub(super) recipe: RouteRecipe,
     pub(super) verifier: Option<FirstVerifier>,
     /// Those with which the routes of the file that exists check their callers.
     pub(super) verifiers_of_file: Vec<verifier::Settings>,
@@ -81,7 +81,7 @@ impl<'a> Draft<'a> {
         &mut self,
         question: &Question<'_>,
         given: Option<&str>,
-        change: impl Fn(&mut Recipe, &str) -> Result<(), String>,
+        change: impl Fn(&mut RouteRecipe, &str) -> Result<(), String>,
     ) -> Result<String, InitError> {
         let answer = question.answer(given, self.ask, |answer| {
             let mut tried = self.recipe.clone();
@@ -99,7 +99,7 @@ impl<'a> Draft<'a> {
         &mut self,
         question: &Question<'_>,
         given: Option<&str>,
-        change: impl Fn(&mut Recipe, &str) -> Result<(), String>,
+        change: impl Fn(&mut RouteRecipe, &str) -> Result<(), String>,
     ) -> Result<String, InitError> {
         match self.put(question, given, &change) {
             Err(InitError::Unanswered(_)) => self.put(question, Some(question.example), change),

@@ -7,7 +7,7 @@ use super::{
     grammar,
     kind::Kind,
     question::{NONE, Question},
-    recipe::{self, FirstVerifier, Recipe},
+    recipe::{self, FirstVerifier, RouteRecipe},
 };
 
 const PATH: Question<'_> = Question {
@@ -60,9 +60,9 @@ pub(super) fn instead_of_order(
     upstream: &str,
     path: &str,
     methods: &[String],
-) -> Result<Recipe, String> {
+) -> Result<RouteRecipe, String> {
     let mut recipe = Kind::Form.recipe();
-    recipe.set("references", Recipe::NO_REFERENCES);
+    recipe.set("references", RouteRecipe::NO_REFERENCES);
     recipe.set_reference("order", draft.recipe.reference("order").as_deref());
     recipe.set_upstream(upstream, draft.arguments.site());
     recipe.set_path(path, true, methods);
@@ -75,10 +75,10 @@ pub(super) fn note_hidden_field(draft: &mut Draft<'_>) {
 
 fn with_caller(
     draft: &Draft<'_>,
-    mut recipe: Recipe,
+    mut recipe: RouteRecipe,
     caller: &str,
     verifier: Option<&FirstVerifier>,
-) -> Result<Recipe, String> {
+) -> Result<RouteRecipe, String> {
     if caller == NONE {
         return Err(format!(
             "without a caller, a buyer could get the confirmation of another; name a cookie like `{}`, \

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-use super::recipe::Recipe;
+use super::recipe::RouteRecipe;
 
 /// A recipe. The menu shows these comments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -32,8 +32,8 @@ pub(super) enum Kind {
 // === impl Kind ===
 
 impl Kind {
-    pub(super) fn recipe(self) -> Recipe {
-        Recipe::new(match self {
+    pub(super) fn recipe(self) -> RouteRecipe {
+        RouteRecipe::new(match self {
             Self::Keys => include_str!("../../config/recipes/keys.yaml"),
             Self::Order => include_str!("../../config/recipes/order.yaml"),
             Self::Form => include_str!("../../config/recipes/form.yaml"),

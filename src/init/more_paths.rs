@@ -7,7 +7,7 @@ use super::{
     kind::Kind,
     order, path,
     question::Question,
-    recipe::{Recipe, Routes, without_repeated_comments},
+    recipe::{RouteRecipe, Routes, without_repeated_comments},
 };
 
 /// Each path is loaded as a file of its own. A larger API has an OpenAPI file, or a common prefix.
@@ -75,7 +75,7 @@ pub(super) fn comment_once(arguments: &Init, text: String) -> String {
 }
 
 /// The parts of the key, if it is the order.
-fn order_key(recipe: &Recipe, draft: &Draft<'_>) -> Option<Vec<String>> {
+fn order_key(recipe: &RouteRecipe, draft: &Draft<'_>) -> Option<Vec<String>> {
     let setup = recipe.load(draft.environment).ok()?;
     let rules = setup.routes.first()?.idempotency.as_ref()?;
     Some(rules.key_from.as_ref()?.names())

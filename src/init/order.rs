@@ -8,7 +8,7 @@ use super::{
     error::InitError,
     form, grammar,
     question::{NONE, Question},
-    recipe::Recipe,
+    recipe::RouteRecipe,
     release, typed,
 };
 
@@ -239,7 +239,7 @@ pub(super) fn key(
     let question = Question { flag, ..*question };
     let given = key_from.as_deref().or(arguments.flags.order.as_deref());
     let parts = |answer: &str| answer.split(',').map(typed::source).collect::<Result<Vec<_>, _>>();
-    let change = |recipe: &mut Recipe, answer: &str| {
+    let change = |recipe: &mut RouteRecipe, answer: &str| {
         let parts = parts(answer)?;
         let is_in_body =
             |part: &String| ["/", "form:"].iter().any(|it| required(part).starts_with(it));

@@ -7,7 +7,7 @@ use super::{
     error::InitError,
     grammar,
     question::Question,
-    recipe::{Recipe, literal},
+    recipe::{RouteRecipe, literal},
     unpaid::Unpaid,
 };
 
@@ -86,7 +86,7 @@ fn note(draft: &mut Draft<'_>, unpaid: &Unpaid) {
     }
 }
 
-fn write(unpaid: &Unpaid, frees_html: bool, recipe: &mut Recipe) {
+fn write(unpaid: &Unpaid, frees_html: bool, recipe: &mut RouteRecipe) {
     recipe.replace(&format!("{DECLINE}, "), "");
     let usual = recipe.get("responses").unwrap_or_default().trim_matches(['{', ' ', '}']);
     let mut entries: Vec<_> = usual.split(", ").map(str::to_owned).collect();

@@ -1,6 +1,8 @@
 //! Fits the recipe `stripe-order` to the call that `--path` names.
 
-use super::{draft::Draft, error::InitError, grammar, order, question::Question, recipe::Recipe};
+use super::{
+    draft::Draft, error::InitError, grammar, order, question::Question, recipe::RouteRecipe,
+};
 
 /// The calls that pay an invoice. They share a namespace, so that only one of them can pay it.
 const PAYMENTS: [&str; 2] = ["/v1/payment_intents", "/v1/charges"];
@@ -34,13 +36,13 @@ pub(super) fn set_call(draft: &mut Draft<'_>) -> Result<(), InitError> {
         return Err(InitError::Mistake { flag: Question::PATH.flag, mistake });
     }
     if is_refund(path) {
-        draft.recipe = Recipe::new(include_str!("../../config/recipes/stripe-refund.yaml"));
+        draft.recipe = RouteRecipe::new(include_str!("../../config/recipes/stripe-refund.yaml"));
     } else if !PAYMENTS.contains(&path) {
         draft.recipe.set_title(OTHER_TITLE);
     } else if path != PAYMENTS[0] {
         draft.recipe.replace("each PaymentIntent with `confirm: true`, and", "each charge");
     }
-    let change = |recipe: &mut Recipe, path: &str| {
+    let change = |recipe: &mut RouteRecipe, path: &str| {
         recipe.set_path(path, true, &[]);
         let name = recipe.get("name").unwrap_or_default();
         let namespace =

@@ -18,7 +18,7 @@ use super::{
     names::{self, Reused, free},
     place::{ELSEWHERE, place_of},
     site::{self, FirstSite, FirstStore, KEEP},
-    text::{Recipe, STAND_IN_SECRET, indented},
+    text::{RouteRecipe, STAND_IN_SECRET, indented},
     value::{literal, quoted},
     verifier::FirstVerifier,
 };
@@ -118,7 +118,7 @@ impl<'a> Existing<'a> {
     }
 
     /// Whether the file has another upstream than that of the `recipe`.
-    pub(crate) fn has_other_upstream(&self, recipe: &Recipe) -> bool {
+    pub(crate) fn has_other_upstream(&self, recipe: &RouteRecipe) -> bool {
         let new = recipe.load(self.environment).map_or_default(|it| it.config.upstreams);
         self.setup.upstreams.iter().any(|old| !new.iter().any(|new| can_stand_for(old, new)))
     }
@@ -127,7 +127,7 @@ impl<'a> Existing<'a> {
     /// If `is_shadow`, they are watched, and the notes also cover the time after the switch.
     pub(crate) fn addition(
         &self,
-        mut recipe: Recipe,
+        mut recipe: RouteRecipe,
         allowed: &[Allowed],
         site: FirstSite<'_>,
         reused: Reused<'_>,
@@ -179,7 +179,7 @@ impl<'a> Existing<'a> {
                 edits.extend(Edit::replace(&self.text, &self.tree, entry, &drain));
             }
         }
-        let edits_for = |recipe: &Recipe, allow: &Merged| -> Result<Vec<Edit>, String> {
+        let edits_for = |recipe: &RouteRecipe, allow: &Merged| -> Result<Vec<Edit>, String> {
             let mut all = edits.clone();
             let more = self.edits(recipe, index, upstream.is_none(), top.clone(), allow);
             all.extend(more.ok_or(UNUSUAL)?);
@@ -187,13 +187,13 @@ impl<'a> Existing<'a> {
             Ok(all)
         };
         let mut allow = Merged::new(self.allowed(), allowed);
-        let protected = Recipe::new(mode::protected(&recipe.text));
+        let protected = RouteRecipe::new(mode::protected(&recipe.text));
         let unstated = self.edited(&edits_for(&protected, &allow)?, &addition.secrets)?;
         let dangers = allow.complete([&self.setup, &unstated], &recipe.allowed(), allowed);
         let mut edits = edits_for(&recipe, &allow)?;
         let edited = self.edited(&edits, &addition.secrets)?;
         if is_shadow {
-            edits = edits_for(&Recipe::new(mode::watched(&recipe.text)), &allow)?;
+            edits = edits_for(&RouteRecipe::new(mode::watched(&recipe.text)), &allow)?;
             self.check_modes(&self.edited(&edits, &addition.secrets)?)?;
         }
         let mut warnings = Vec::new();
@@ -238,7 +238,7 @@ impl<'a> Existing<'a> {
     /// `top` has new top-level settings.
     fn edits(
         &self,
-        recipe: &Recipe,
+        recipe: &RouteRecipe,
         index: usize,
         needs_upstream: bool,
         mut top: String,

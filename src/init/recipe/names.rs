@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     namespaces::{payment_rules, shared_namespace},
-    text::Recipe,
+    text::RouteRecipe,
     value::literal,
 };
 use crate::{config::Setup, gateway::NamedVerifier};
@@ -18,7 +18,7 @@ pub(crate) struct Reused<'a> {
 
 /// Gives the parts of the `recipe`, which says `new`, names that the `file` doesn't have. Only the
 /// `reused` ones and the namespace of the same payments are shared.
-pub(super) fn rename(recipe: &mut Recipe, new: &Setup, file: &Setup, reused: Reused<'_>) {
+pub(super) fn rename(recipe: &mut RouteRecipe, new: &Setup, file: &Setup, reused: Reused<'_>) {
     let Reused { upstream, verifier } = reused;
     let shared = new.routes.iter().filter_map(|route| {
         Some((&*payment_rules(route)?.namespace, shared_namespace(file, route, upstream)?))

@@ -8,7 +8,7 @@ use oncegate_tower::routing::Matcher;
 use super::{
     names::free,
     namespaces::differ_only_in_version,
-    text::{OTHERS, Recipe},
+    text::{OTHERS, RouteRecipe},
 };
 use crate::config::render_errors;
 
@@ -33,7 +33,7 @@ impl Routes {
     /// Adds the first route of the `recipe`, or returns what is wrong.
     pub(crate) fn add(
         &mut self,
-        mut recipe: Recipe,
+        mut recipe: RouteRecipe,
         environment: &dyn Environment,
     ) -> Result<(), String> {
         let setup = recipe.load(environment).map_err(|errors| render_errors(&errors))?;
@@ -66,9 +66,9 @@ impl Routes {
     }
 }
 
-// === impl Recipe ===
+// === impl RouteRecipe ===
 
-impl Recipe {
+impl RouteRecipe {
     /// The same recipe for another path, with the same methods.
     pub(crate) fn with_path(&self, path: &str) -> Self {
         let mut recipe = self.clone();

@@ -26,7 +26,7 @@ use crate::{
 ///
 /// After an edit that has found nothing, [`finished`](Self::finished) fails, and so no file is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Recipe {
+pub(crate) struct RouteRecipe {
     pub(super) text: String,
     /// What the first such edit has looked for.
     missed: Option<String>,
@@ -54,9 +54,9 @@ const KEEPS_NAMES: &str = "always # lets operators find a payment, also a comple
 /// Stands for a secret whose file doesn't exist yet.
 pub(super) const STAND_IN_SECRET: &str = "c3RhbmRzIGluIGZvciBhIHNlY3JldCBvZiAzMiBieXQ=";
 
-// === impl Recipe ===
+// === impl RouteRecipe ===
 
-impl Recipe {
+impl RouteRecipe {
     /// A value of `references` that keeps the place for answers. It is left out of the file.
     pub(crate) const NO_REFERENCES: &str = "{  }";
 

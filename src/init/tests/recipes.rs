@@ -13,7 +13,7 @@ use crate::{
         input::Input,
         kind::Kind,
         ledger,
-        recipe::{FirstSite, FirstStore, Recipe, WithClientSecret},
+        recipe::{FirstSite, FirstStore, RouteRecipe, WithClientSecret},
         run, token,
     },
 };
@@ -117,7 +117,7 @@ fn each_recipe_works_with_each_ledger_without_warnings() {
 
 #[test]
 fn an_edit_that_finds_nothing_is_an_error() {
-    type Edit = fn(&mut Recipe);
+    type Edit = fn(&mut RouteRecipe);
     let edits: [(&str, Edit); 7] = [
         ("scope", |recipe| recipe.set("scope", "none")),
         ("key", |recipe| recipe.remove("key")),
@@ -125,10 +125,10 @@ fn an_edit_that_finds_nothing_is_an_error() {
         ("response_rules", |recipe| recipe.add_below("response_rules", "- {}")),
         ("each charge", |recipe| recipe.replace("each charge", "each refund")),
         ("references", |recipe| recipe.set_reference("order", Some("/id"))),
-        ("store_key", Recipe::keep_names),
+        ("store_key", RouteRecipe::keep_names),
     ];
     for (sought, edit) in edits {
-        let mut recipe = Recipe::new("routes:\n  - name: a\n    upstream: api\n");
+        let mut recipe = RouteRecipe::new("routes:\n  - name: a\n    upstream: api\n");
         assert!(recipe.finished().is_ok());
         edit(&mut recipe);
         // A later edit that works doesn't hide it.
