@@ -1,4 +1,4 @@
-//! The client against a server that counts its requests. `tests/gateway/https.rs` covers TLS.
+//! The client against a server that counts its requests. `tests/gateway/proxy/https.rs` covers TLS.
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

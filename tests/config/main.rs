@@ -111,33 +111,33 @@ fn each_broken_file_is_explained_word_for_word() {
 fn each_warning_is_printed_with_its_name() {
     let texts = inputs().into_iter().map(|path| fs::read_to_string(path.with_extension("txt")));
     let printed: String = texts.map(Result::unwrap).collect();
-    // Those need certificates or a base path: see `src/config/tests/tls.rs` and `tests/gateway/outbound.rs`.
-    // `tests/gateway/verified_callers.rs` has those about verifiers, and
+    // Those need certificates or a base path: see `src/config/tests/tls.rs` and `tests/gateway/proxy/outbound.rs`.
+    // `tests/gateway/callers/verified_callers.rs` has those about verifiers, and
     // `src/config/warnings/keys.rs` those about keys. `src/config/reader/stores/tests.rs` has
-    // those about PostgreSQL, Redis and etcd, and `tests/gateway/operators.rs` the one about `admin`.
+    // those about PostgreSQL, Redis and etcd, and `tests/gateway/operator/roles.rs` the one about `admin`.
     let is_elsewhere = |name: &str| {
         name.starts_with("certificate-")
             || name.starts_with("verifier-")
             // See `src/config/otel/tests.rs`.
             || name == "tracing-without-tls"
-            // See `tests/gateway/order_rules.rs`.
+            // See `tests/gateway/orders/order_rules.rs`.
             || name == "order-records"
             // See `tests/zookeeper/versions.rs`.
             || name == "zookeeper-version"
-            // See `tests/gateway/keyless.rs` and `an_end_of_protection_is_warned_of`.
+            // See `tests/gateway/keys/keyless.rs` and `an_end_of_protection_is_warned_of`.
             || matches!(name, "keyless-none" | "keyless-graphql")
-            // See `tests/gateway/nothing_paid.rs`.
+            // See `tests/gateway/orders/nothing_paid.rs`.
             || name == "keyless-csrf"
             || matches!(name, "mode-bypass" | "mode-retire")
-            // See `tests/gateway/outdated_recipes.rs`.
+            // See `tests/gateway/init/outdated_recipes.rs`.
             || name == "recipe-outdated"
             // See `src/config/tests/comparison.rs`.
             || name == "ignore-unused"
-            // See `tests/gateway/either.rs`.
+            // See `tests/gateway/callers/either.rs`.
             || name == "optional-claim"
-            // See `tests/gateway/encryption.rs`.
+            // See `tests/gateway/ledger/encryption.rs`.
             || name == "fingerprints-guessable"
-            // See `tests/gateway/invisible.rs` and `tests/gateway/mistakes.rs`.
+            // See `tests/gateway/settings/invisible.rs` and `tests/gateway/init/mistakes.rs`.
             || matches!(name, "invisible-character" | "jwks-unusable")
             || matches!(
                 name,

@@ -1,6 +1,6 @@
 //! The second question: what does a retry get, now and after each decision?
 //!
-//! `tests/gateway/verdicts` compares each answer with a real retry.
+//! `tests/gateway/operator/verdicts` compares each answer with a real retry.
 
 use super::words::{code, minute};
 use crate::admin::types::{Answer, Key, Retry, Route, State, SwitchedOff};

@@ -1,6 +1,6 @@
 //! Connections of HTTP/2: their deadlines, their limits and their end.
 //!
-//! `tests/gateway/http2` plays malicious clients against the whole gateway.
+//! `tests/gateway/proxy/http2` plays malicious clients against the whole gateway.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! When keys are read, and how long keys and tokens work. `tests/gateway/jwt.rs` has the other rules.
+//! When keys are read, and how long keys and tokens work. `tests/gateway/tokens/jwt.rs` has the other rules.
 
 use std::{fs, sync::Arc, time::Duration};
 

@@ -1,6 +1,6 @@
 //! Requests whose bodies two servers could read differently, and how this one reads them.
 //!
-//! `tests/gateway/framing.rs` sends them to the whole gateway.
+//! `tests/gateway/proxy/framing.rs` sends them to the whole gateway.
 
 /// A way to frame a body. If it is misread, [`HIDDEN`] runs.
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Tables for the three questions. `tests/gateway/verdicts` compares the second with real retries.
+//! Tables for the three questions. `tests/gateway/operator/verdicts` compares the second with real retries.
 
 mod paid;
 mod report;

@@ -1,0 +1,5 @@
+//! The library's layer, inside a program.
+
+mod claims;
+mod services;
+mod settle;

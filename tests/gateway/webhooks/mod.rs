@@ -1,0 +1,4 @@
+//! Routes that receive events.
+
+pub(crate) mod deliveries;
+mod senders;
