@@ -6,11 +6,8 @@ use oncegate_testing::{
 };
 use serde_json::json;
 
-use crate::{
-    callers::verified_callers::{accounts, by_account},
-    outcomes::redirects::moved,
-    shadow::watch::counted,
-};
+use super::{accounts, by_account};
+use crate::{outcomes::moved, shadow::counted};
 
 const OPTED_OUT: &str = "fingerprint: { headers: [] }";
 

@@ -5,7 +5,8 @@ use oncegate_testing::{
 };
 use serde_json::json;
 
-use crate::{callers::verified_callers::Issuer, shadow::watch::counted};
+use super::Issuer;
+use crate::shadow::counted;
 
 const TOKEN_OR_KEY: &str = "'either:claim:sub', 'either:X-Api-Key'";
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use oncegate_testing::{Config, Gateway, Upstream, answer, ask, get, post, run, soon};
 use rustix::process::Signal;
 
-use crate::shadow::watch::counted;
+use crate::shadow::counted;
 
 const LOGGED: &str = "an equal request with this key ran under another scope";
 

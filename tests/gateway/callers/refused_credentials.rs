@@ -2,7 +2,7 @@
 
 use oncegate_testing::{Answer, Config, Gateway, Request, Step, Upstream, answer, post};
 
-use crate::init::files::form;
+use crate::init::form;
 
 /// Compares nothing in which the requests of these tests differ.
 const ORDERS: &str = "name: orders, match: { path: /checkout/ }, idempotency: \

@@ -11,7 +11,7 @@ use oncegate_testing::{
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::{orders::order_keys::logged_id, outcomes::redirects::moved};
+use crate::{orders::logged_id, outcomes::moved};
 
 const UNKNOWN: &str = "oncegate_keys_unknown";
 

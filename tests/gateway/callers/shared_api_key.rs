@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Request, Upstream, post};
 use serde_json::json;
 
-use crate::callers::verified_callers::Issuer;
+use super::Issuer;
 
 fn pay(header: &str, value: &str) -> Request {
     post("k").header(header, value)

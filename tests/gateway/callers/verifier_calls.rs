@@ -9,7 +9,7 @@ use oncegate_testing::{
 };
 use serde_json::json;
 
-use crate::proxy::upstream_tls::server;
+use crate::proxy::server;
 
 /// Believes an `X-Account-Id` in the request, as a service that echoes headers does.
 const NGINX: &str = r#"

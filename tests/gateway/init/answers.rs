@@ -8,7 +8,7 @@ use std::{
 
 use oncegate_testing::{Home, Request, Upstream, answer};
 
-use crate::init::files::start;
+use super::start;
 
 const ORDER: &str = "--recipe order --upstream http://127.0.0.1:9000 --caller X-Apikey";
 

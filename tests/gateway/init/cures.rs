@@ -3,7 +3,8 @@
 use oncegate_testing::{Home, Request, Upstream, run};
 use serde_json::json;
 
-use crate::{callers::verified_callers::Issuer, init::files::start};
+use super::start;
+use crate::callers::Issuer;
 
 const KEYS: &str = "keys --path /v1/charges";
 

@@ -6,7 +6,7 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use oncegate_testing::{Config, Home, Upstream, run, unix_time};
 use serde_json::{Value, json};
 
-use crate::tokens::jwt::pay;
+use crate::tokens::pay;
 
 /// Returns all output of a command for the file in `home`.
 async fn command(words: &str, home: &Home) -> String {

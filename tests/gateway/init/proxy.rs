@@ -5,7 +5,7 @@ use oncegate_testing::{
     post, run,
 };
 
-use crate::init::files::{form, start, start_printing};
+use super::{form, start, start_printing};
 
 const FORM: &str = "form --path /checkout/ --caller cookie:sessionid";
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use oncegate_testing::{Request, Upstream};
 
-use crate::init::files::{form, start};
+use super::{form, start};
 
 /// The same `number` gives the same payment, for each recipe.
 fn payment(path: &str, number: u8) -> Request {

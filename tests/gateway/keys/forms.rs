@@ -5,7 +5,7 @@ use oncegate_testing::{
     Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, run, service::Service,
 };
 
-use crate::operator::decisions::keys;
+use crate::operator::keys;
 
 const SECRETS: &str = "answer_secrets: ['b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=']";
 const SCOPE: &str = "scope: ['cookie:sessionid']";

@@ -6,7 +6,7 @@ use oncegate_testing::{
     service::Service,
 };
 
-use crate::shadow::watch::counted;
+use crate::shadow::counted;
 
 const CONNECT: &str = "[X-Api-Key, \"optional:Stripe-Account\"]";
 
@@ -129,8 +129,8 @@ async fn a_watched_route_counts_keys_from_each_source() {
 async fn a_redirect_is_followed_once_with_the_key_of_its_query() {
     let (upstream, gateway, _home) = start("key: { from: 'query:id' }").await;
     upstream.now(|received| match &*received.target {
-        "/v1/charges?id=a" => crate::outcomes::redirects::moved("/v1/charges?id=a&hop"),
-        "/v1/charges?id=b" => crate::outcomes::redirects::moved("/v1/charges?hop"),
+        "/v1/charges?id=a" => crate::outcomes::moved("/v1/charges?id=a&hop"),
+        "/v1/charges?id=b" => crate::outcomes::moved("/v1/charges?hop"),
         _ => answer("201 Created", "", ""),
     });
     for (query, status) in [("id=a", 307), ("id=a&hop", 201), ("id=b", 307), ("hop", 400)].repeat(2)

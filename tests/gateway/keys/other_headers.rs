@@ -3,7 +3,7 @@
 
 use oncegate_testing::{Config, Gateway, Home, Request, Upstream, keyless::click, post, run};
 
-use crate::init::files::{form, start};
+use crate::init::{form, start};
 
 const COMPARE: &str = "keyless: { window: 1h, other_headers: compare }";
 

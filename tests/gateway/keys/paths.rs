@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Home, Request, Upstream, post, run};
 use rustix::process::Signal;
 
-use crate::shadow::watch::counted;
+use crate::shadow::counted;
 
 const RULES: &str = "idempotency: { scope: [X-Api-Key], namespace: shop }";
 

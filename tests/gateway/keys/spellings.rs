@@ -248,7 +248,7 @@ async fn a_watched_route_counts_another_spelling_as_a_duplicate() {
         for request in &requests {
             gateway.ask(request).await;
         }
-        crate::shadow::watch::counted(&gateway, &[("duplicates", 1), ("mismatches", 0)]).await;
+        crate::shadow::counted(&gateway, &[("duplicates", 1), ("mismatches", 0)]).await;
     }
 }
 

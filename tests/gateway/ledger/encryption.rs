@@ -5,8 +5,8 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::{
-    operator::decisions::{keys, start},
-    outcomes::redirects::moved,
+    operator::{keys, start},
+    outcomes::moved,
 };
 
 const OLD: &str = "b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=";
@@ -34,7 +34,7 @@ async fn look_up(gateway: &Gateway, key: &str) -> Value {
     serde_json::from_str(&keys(gateway, &lookup, "X-Api-Key: alice-secret\n").await.text).unwrap()
 }
 
-async fn erase(gateway: &Gateway, key: &Value) -> crate::operator::decisions::CommandOutput {
+async fn erase(gateway: &Gateway, key: &Value) -> crate::operator::CommandOutput {
     keys(gateway, &["erase", key["id"].as_str().unwrap(), "--reason", "request 17"], "").await
 }
 

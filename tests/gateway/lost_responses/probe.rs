@@ -4,42 +4,17 @@ use std::io::Write;
 
 use flate2::{Compression, write::GzEncoder};
 use oncegate_testing::{
-    Answer, Config, Gateway, Home, PaymentApi, Script, Step, answer, ask, json_answer,
+    Config, Gateway, Home, PaymentApi, Script, Step, answer, ask, json_answer,
     payments_found as found, post, run, run_with, soon, unix_time as now,
 };
-use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-/// Sends a payment whose answer gets lost.
-pub(crate) async fn lose(gateway: &Gateway, key: &str) {
-    assert_eq!(gateway.ask(&post(key)).await.code(), "upstream-interrupted");
-}
+use super::{assert_still_asking, lose, reload, shown};
 
 /// Waits until the probe has decided about a key.
 async fn decided(gateway: &Gateway) -> Value {
     gateway.logged_where("a decision of the probe", |event| event["actor"] == "probe").await
-}
-
-pub(crate) async fn reload(gateway: &Gateway) {
-    gateway.signal(Signal::HUP);
-    gateway.logged("configuration reloaded").await;
-}
-
-pub(crate) async fn shown(gateway: &Gateway) -> Value {
-    let admin = format!("http://{}", gateway.admin);
-    let listed = run(&["keys", "list", "--json", "--admin", &admin]).await;
-    serde_json::from_slice::<Value>(&listed.stdout).unwrap()["keys"][0].take()
-}
-
-/// It says that the client should come back for the answer.
-pub(crate) fn assert_still_asking(answer: &Answer) {
-    assert_eq!((answer.status, &*answer.code()), (409, "outcome-unknown"));
-    assert_eq!(answer.json()["retry_same_key"], true);
-    assert_eq!(answer.header("retry-after"), Some("5"));
-    for hint in ["stripe-should-retry", "x-should-retry"] {
-        assert_eq!(answer.header(hint), Some("true"), "{hint}");
-    }
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use oncegate_testing::{
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::lost_responses::probe::{assert_still_asking, lose, reload};
+use super::{assert_still_asking, lose, reload};
 
 #[tokio::test]
 async fn an_api_that_asks_for_a_pause_gets_no_question_even_after_a_reload() {

@@ -9,7 +9,7 @@ use oncegate_testing::{
     Config, Gateway, PaymentApi, answer, eventually, payments_found as found, post, run_with, soon,
 };
 
-use crate::lost_responses::probe::{assert_still_asking, lose, shown};
+use super::{assert_still_asking, lose, shown};
 
 /// Releases what the API doesn't know. Returns what the command prints.
 async fn release_not_found(gateway: &Gateway) -> String {

@@ -9,7 +9,7 @@ use oncegate_testing::{
 };
 use serde_json::json;
 
-use crate::operator::decisions::{CommandOutput, command};
+use super::{CommandOutput, command};
 
 const HERE: &str = "IP:127.0.0.1";
 const TOKEN: &str = "the-token-of-the-admin";

@@ -1,70 +1,12 @@
 //! How operators see keys and decide about them, with the real commands and API.
 
-use std::io::Write;
-
 use oncegate_testing::{
-    Answer, Client, Config, Gateway, Home, Request, Step, Upstream, answer, ask, post, run_with,
-    soon,
+    Answer, Client, Config, Gateway, Request, Step, Upstream, answer, ask, post,
 };
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-pub(crate) const TOKEN: &str = "operator-token";
-
-/// The exit code and the output of a command.
-pub(crate) struct CommandOutput {
-    pub(crate) code: i32,
-    pub(crate) text: String,
-    pub(crate) error: String,
-}
-
-/// Runs `oncegate keys` with these arguments against `gateway`.
-pub(crate) async fn keys(gateway: &Gateway, words: &[&str], input: &str) -> CommandOutput {
-    keys_as(gateway, TOKEN, words, input).await
-}
-
-pub(crate) async fn keys_as(
-    gateway: &Gateway,
-    token: &str,
-    words: &[&str],
-    input: &str,
-) -> CommandOutput {
-    let url = format!("http://{}", gateway.admin);
-    let words = [&["keys"], words, &["--admin", &url]].concat();
-    command(&words, &[("ONCEGATE_ADMIN_TOKEN", token), ("USER", "the-operator")], input).await
-}
-
-pub(crate) async fn command(
-    words: &[&str],
-    environment: &[(&str, &str)],
-    input: &str,
-) -> CommandOutput {
-    let ended = run_with(words, environment, input).await;
-    CommandOutput {
-        code: ended.status.code().unwrap(),
-        text: String::from_utf8(ended.stdout).unwrap(),
-        error: String::from_utf8(ended.stderr).unwrap(),
-    }
-}
-
-/// A gateway whose API needs a token, and an upstream that closes the connection after each
-/// request.
-pub(crate) async fn start(config: impl FnOnce(Config) -> Config) -> (Upstream, Gateway, Home) {
-    let upstream = Upstream::always(vec![Step::Close]);
-    let config = config(Config::to(upstream.address).admin(&format!("token: {TOKEN}")));
-    let (gateway, home) = Gateway::start(&config).await;
-    (upstream, gateway, home)
-}
-
-/// Makes the outcome of a key unknown and returns the id of the key.
-pub(crate) async fn left_unknown(gateway: &Gateway, key: &str) -> String {
-    assert_eq!(gateway.ask(&post(key)).await.code(), "upstream-interrupted");
-    let words = ["lookup", key, "--route", "charges", "--scope-from", "-", "--json"];
-    let found = keys(gateway, &words, "X-Api-Key: alice-secret\n").await;
-    let found: Value = serde_json::from_str(&found.text).unwrap_or_else(|_| panic!("{found:?}"));
-    assert_eq!(found["state"], "unknown");
-    found["id"].as_str().unwrap().to_owned()
-}
+use super::{CommandOutput, TOKEN, at_a_terminal, command, keys, keys_as, left_unknown, start};
 
 #[tokio::test]
 async fn a_key_that_was_resolved_by_hand_is_replayed_and_never_runs() {
@@ -220,23 +162,6 @@ async fn a_decision_is_in_the_audit_log_and_no_secret_is() {
     for secret in ["alice-secret", TOKEN, "header-secret", "body-secret", "order-1"] {
         assert!(!log.contains(secret), "{secret} is in the log:\n{log}");
     }
-}
-
-/// Runs `oncegate keys` at a terminal where somebody types `typed`.
-pub(crate) async fn at_a_terminal(gateway: &Gateway, words: &[&str], typed: &str) -> String {
-    let url = format!("http://{}", gateway.admin);
-    let words = [&[env!("CARGO_BIN_EXE_oncegate"), "keys"], words, &["--admin", &url]].concat();
-    let line = format!("'{}'", words.join("' '"));
-    let mut process = std::process::Command::new("script")
-        .args(["--quiet", "--return", "--command", &line, "/dev/null"])
-        .env("ONCEGATE_ADMIN_TOKEN", TOKEN)
-        .stdin(std::process::Stdio::piped())
-        .stdout(std::process::Stdio::piped())
-        .spawn()
-        .unwrap();
-    process.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
-    let ended = tokio::task::spawn_blocking(move || process.wait_with_output());
-    String::from_utf8(soon("the end of a command", ended).await.unwrap().unwrap().stdout).unwrap()
 }
 
 #[tokio::test]

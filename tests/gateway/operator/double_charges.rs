@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Step, Upstream, answer, eventually, post};
 use serde_json::Value;
 
-use crate::operator::decisions::keys;
+use super::keys;
 
 const RULES: &str = "store_key: always, references: { order: /order }";
 const EQUAL: &str = "an equal request of this caller ran in the minute before";

@@ -1,18 +1,12 @@
 //! Support finds a payment by its key or a reference, and learns what the search could not see.
 
 use oncegate_testing::{Config, Gateway, Request, Step, Upstream, answer, post};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::{operator::decisions::keys, outcomes::redirects::moved};
+use super::{SECRET, find, keys};
+use crate::outcomes::moved;
 
 const ALWAYS: &str = "store_key: always, references: { order: /order }";
-pub(crate) const SECRET: &str = "key_secret: 9f2c41d87be05a63c1d4e7f8092b3a5c";
-
-/// Returns the exit code and the JSON.
-pub(crate) async fn find(gateway: &Gateway, text: &str) -> (i32, Value) {
-    let found = keys(gateway, &["find", text, "--json"], "").await;
-    (found.code, serde_json::from_str(&found.text).unwrap_or_else(|_| panic!("{found:?}")))
-}
 
 #[tokio::test]
 async fn an_order_that_was_paid_under_two_keys_is_found_and_named_as_such() {
@@ -196,7 +190,7 @@ async fn another_spelling_or_an_id_is_a_near_match_and_never_a_match() {
 
 #[tokio::test]
 async fn a_success_beside_a_key_that_may_have_run_gets_a_warning() {
-    let upstream = crate::telemetry::held_back::shop();
+    let upstream = crate::telemetry::shop();
     let (gateway, _home) = Gateway::start(&Config::to(upstream.address).rules(ALWAYS)).await;
     for (order, warns) in [
         ("500-201", true),

@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Home, Upstream, answer, post};
 use serde_json::{Value, json};
 
-use crate::operator::{decisions::keys, find::find};
+use super::{find, keys};
 
 const GUIDE: &str = "references: { order: /order, amount: /amount, customer: /customer }";
 

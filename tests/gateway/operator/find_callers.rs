@@ -3,13 +3,8 @@
 use oncegate_testing::{Config, Gateway, Request, Step, Upstream, answer, post};
 use serde_json::{Value, json};
 
-use crate::{
-    callers::verified_callers::accounts,
-    operator::{
-        decisions::keys,
-        find::{SECRET, find},
-    },
-};
+use super::{SECRET, find, keys};
+use crate::callers::accounts;
 
 const CALLER: &str = "store_key: always, references: { order: /order, caller: scope }";
 const SEVERAL: &str = "warning: Several callers have order 17";

@@ -5,10 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use oncegate_testing::{Home, Script, Step, Upstream, answer};
 use serde_json::{Value, json};
 
-use crate::operator::{
-    decisions::{CommandOutput, command},
-    fake_admin,
-};
+use super::{CommandOutput, command, fake_admin};
 
 const FORMATS: [&[&str]; 3] = [&[], &["--csv"], &["--json"]];
 

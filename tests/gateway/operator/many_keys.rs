@@ -5,10 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use oncegate_testing::{Home, Received, Script, Step, Upstream, answer, post};
 use serde_json::{Value, json};
 
-use crate::operator::{
-    decisions::{CommandOutput, command, keys, left_unknown, start},
-    fake_admin,
-};
+use super::{CommandOutput, command, fake_admin, keys, left_unknown, start};
 
 /// For a list of 40 keys, a command reads each key and the status.
 const READS: usize = 41;

@@ -2,7 +2,7 @@
 
 use oncegate_testing::{Config, Gateway, Upstream, answer, post};
 
-use crate::webhooks::deliveries;
+use crate::webhooks;
 
 const REFUSED: &str = "Retries get 409 `not-replayable`";
 
@@ -50,8 +50,8 @@ async fn a_response_that_is_too_large_or_erased_is_never_called_replayed() {
 
 #[tokio::test]
 async fn a_handled_event_without_its_body_is_said_to_keep_its_status() {
-    let (handler, gateway, _home) = deliveries::start("standard", "").await;
-    let event = deliveries::standard_event();
+    let (handler, gateway, _home) = webhooks::start("standard", "").await;
+    let event = webhooks::standard_event();
     gateway.ask(&event).await;
     let id = only_id(&gateway).await;
 

@@ -3,7 +3,7 @@
 use oncegate_testing::{Request, ask, post};
 use serde_json::json;
 
-use crate::operator::decisions::{keys, left_unknown, start};
+use super::{keys, left_unknown, start};
 
 #[tokio::test]
 async fn an_order_number_never_decides_the_payment_whose_id_begins_with_it() {

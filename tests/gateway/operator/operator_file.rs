@@ -6,7 +6,7 @@ use std::{fs, path::Path, process::Command};
 
 use oncegate_testing::{Config, Gateway, Home, Upstream, answer, certificates::Authority, soon};
 
-use crate::operator::decisions::CommandOutput;
+use super::CommandOutput;
 
 const TOKEN: &str = "the-token-in-the-file";
 const OTHER: &str = "another-token-of-an-operator";

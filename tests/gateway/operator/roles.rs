@@ -1,14 +1,13 @@
 //! Named operators: what each role may do, who is named for a decision, and how tokens change.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use oncegate_testing::{
-    Answer, Config, Gateway, Home, Request, Upstream, answer, ask, eventually, get, post,
-};
-use serde_json::{Value, json};
+use oncegate_testing::{Config, Gateway, Home, Upstream, answer, ask, eventually, get, post};
+use serde_json::json;
 
-use crate::operator::decisions::{command, keys_as, left_unknown, start};
+use super::{ask_as, command, decision, keys_as, left_unknown, start, who_is};
 
 const VIEWER: &str = "token-of-the-support";
+
 const DECIDER: &str = "token-of-who-is-on-call";
 
 fn with_operators(mut config: Config) -> Config {
@@ -18,26 +17,6 @@ fn with_operators(mut config: Config) -> Config {
         config.admin
     );
     config.durable()
-}
-
-pub(crate) async fn ask_as(gateway: &Gateway, token: &str, request: Request) -> Answer {
-    ask(gateway.admin, &request.header("Authorization", format!("Bearer {token}"))).await
-}
-
-/// Returns the operator and the role, or the status and the code of a refusal.
-pub(crate) async fn who_is(gateway: &Gateway, token: &str) -> String {
-    let answer = ask_as(gateway, token, get("/api/v1/status")).await;
-    let status = answer.json();
-    match (status["operator"].as_str(), status["role"].as_str()) {
-        (Some(operator), Some(role)) => format!("{operator} {role}"),
-        _ => format!("{} {}", answer.status, answer.code()),
-    }
-}
-
-pub(crate) fn decision(id: &str, action: &str, body: &Value) -> Request {
-    Request::new("POST", &format!("/api/v1/keys/{id}/{action}"))
-        .header("Content-Type", "application/json")
-        .body(body.to_string())
 }
 
 #[tokio::test]

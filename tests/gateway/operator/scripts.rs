@@ -3,7 +3,7 @@
 use oncegate_testing::{Request, ask, post};
 use serde_json::json;
 
-use crate::operator::decisions::{keys, left_unknown, start};
+use super::{keys, left_unknown, start};
 
 const JSON: [&str; 5] = ["--header", "Content-Type: application/json", "--reason", "r", "--yes"];
 

@@ -6,10 +6,7 @@ use oncegate_testing::{
 };
 use serde_json::{Value, json};
 
-use crate::operator::{
-    decisions::{keys, left_unknown, start},
-    roles::{ask_as, decision, who_is},
-};
+use super::{ask_as, decision, keys, left_unknown, start, who_is};
 
 /// Adds the JWT of a session, as a proxy does after its login page.
 const NGINX: &str = r"

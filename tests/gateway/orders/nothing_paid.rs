@@ -3,10 +3,8 @@
 
 use oncegate_testing::{Config, Gateway, Home, Request, Step, Upstream, answer, run};
 
-use crate::{
-    init::files::{form, start},
-    orders::paid_once::{ORDER, carts, pay},
-};
+use super::{ORDER, carts, pay};
+use crate::init::{form, start};
 
 const UNPAID: &str = "Nothing-Paid: true\r\n";
 const IN_USE: &str = r#"{"error":{"code":"idempotency_key_in_use"}}"#;

@@ -1,8 +1,8 @@
 //! What counts as an order, and which requests for one get past its protection.
 
-use oncegate_testing::{Config, Gateway, Home, Request, Step, Upstream, post, run};
+use oncegate_testing::{Config, Gateway, Home, Step, Upstream, post, run};
 
-use crate::orders::paid_once::{ORDER, carts, pay};
+use super::{ORDER, carts, logged_id, pay};
 
 const IN_BODY: &str = "key: { from: /id, client_key: ignore }";
 
@@ -118,16 +118,6 @@ async fn an_order_behind_a_script_is_refused_unless_a_route_protects_that_path()
     for path in ["/index.php/v1/charges", "/v1/charges", "/index.php/pay/9", "/index.php/login"] {
         assert_eq!(gateway.ask(&post(path).to(path)).await.status, 201, "{path}");
     }
-}
-
-pub(crate) async fn logged_id(
-    gateway: &Gateway,
-    request: &Request,
-    name: &str,
-) -> serde_json::Value {
-    assert_eq!(gateway.ask(&request.clone().header("X-Request-Id", name)).await.status, 201);
-    let is_meant = |it: &serde_json::Value| it["target"] == "access" && it["request_id"] == name;
-    gateway.logged_where("the request", is_meant).await["key_id"].take()
 }
 
 #[tokio::test]

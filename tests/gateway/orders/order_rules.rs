@@ -2,7 +2,7 @@
 
 use oncegate_testing::{Config, Gateway, Home, Upstream, post, run};
 
-use crate::orders::paid_once::{ORDER, carts, pay};
+use super::{ORDER, carts, pay};
 
 async fn reload(gateway: &Gateway, home: &Home, config: &Config, expected: &str) {
     home.write(config);

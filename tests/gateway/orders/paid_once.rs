@@ -1,25 +1,14 @@
 //! An order is paid once, whatever key its client sends.
 
 use oncegate_testing::{
-    Config, Gateway, Home, Request, Step, Upstream, answer, post, recipe_file, run, with_statements,
+    Config, Gateway, Home, Step, Upstream, answer, post, recipe_file, run, with_statements,
 };
 
-pub(crate) const ORDER: &str = "key: { from: 'path:cart', client_key: ignore }";
+use super::{ORDER, carts, pay};
+
 const RESENT: &str = "forward_key: replace, unknown_outcome: { retry: { within: 23h } }, \
     responses: { '400': release, '402': release }, \
     response_rules: [{ status: 200, body: { /result: refused }, then: release }]";
-
-/// With a route `carts`, which shares its namespace with `charges`.
-pub(crate) fn carts(upstream: &Upstream, rules: &str) -> Config {
-    Config::to(upstream.address).route(&format!(
-        "name: carts, match: {{ path: ['/carts/{{cart}}/{{step}}', '/pay/:cart', '/jobs/{{cart}}:run'] }}, \
-         idempotency: {{ scope: [X-Api-Key], namespace: charges, {rules} }}"
-    ))
-}
-
-pub(crate) fn pay(cart: &str, key: &str) -> Request {
-    post(key).to(&format!("/carts/{cart}/complete"))
-}
 
 async fn look_up(gateway: &Gateway, home: &Home, cart: &str) -> serde_json::Value {
     home.save("caller", "X-Api-Key: alice-secret");

@@ -6,10 +6,8 @@ use oncegate_core::domain::Clock;
 use oncegate_testing::{Config, Gateway, Home, Upstream, post};
 use rustix::process::Signal;
 
-use crate::{
-    operator::decisions::command,
-    orders::paid_once::{ORDER, carts, pay},
-};
+use super::{ORDER, carts, pay};
+use crate::operator::command;
 
 const SECRET: &str = "key_secret: correct-horse-battery";
 const BOTH: &str = "key_secret: correct-horse-battery\nprevious_key_secret: none";

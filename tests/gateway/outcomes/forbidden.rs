@@ -6,9 +6,9 @@ use oncegate_testing::{Config, Gateway, Request, Upstream, answer, ask, eventual
 use tokio::{net::TcpListener, sync::watch};
 
 use crate::{
-    callers::verified_callers::{accounts, by_account},
-    shadow::watch::counted,
-    telemetry::held_back::{printed, report, shop, twice},
+    callers::{accounts, by_account},
+    shadow::counted,
+    telemetry::{printed, report, shop, twice},
 };
 
 const ADVICE: &str = "`\"403\": release`";

@@ -5,8 +5,14 @@ mod expect_continue;
 mod expect_lenient;
 mod forbidden;
 mod own_responses;
-pub(crate) mod redirects;
+mod redirects;
 mod replay;
 mod response_rules;
 mod responses;
 mod upstream;
+
+use oncegate_testing::{Script, answer};
+
+pub(crate) fn moved(location: &str) -> Script {
+    answer("307 Temporary Redirect", &format!("Location: {location}\r\n"), "")
+}

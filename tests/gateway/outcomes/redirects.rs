@@ -1,13 +1,10 @@
 //! Payments that the API redirects: across restarts and routes, for operators and for the probe.
 
-use oncegate_testing::{Config, Gateway, PaymentApi, Script, Step, Upstream, answer, post};
+use oncegate_testing::{Config, Gateway, PaymentApi, Step, Upstream, answer, post};
 use serde_json::{Value, json};
 
-use crate::operator::decisions::{keys, start};
-
-pub(crate) fn moved(location: &str) -> Script {
-    answer("307 Temporary Redirect", &format!("Location: {location}\r\n"), "")
-}
+use super::moved;
+use crate::operator::{keys, start};
 
 #[tokio::test]
 async fn a_redirected_payment_runs_once_on_any_route_also_after_a_restart() {

@@ -7,7 +7,7 @@ use oncegate_testing::{
     Config, Gateway, Home, PaymentApi, Script, Upstream, answer, chunked, post, run,
 };
 
-use crate::shadow::watch::counted;
+use crate::shadow::counted;
 
 const THROTTLED: &str = r#"{"errors":[{"code":"THROTTLED"}],"data":null}"#;
 const PENDING: &str = r#"{"state":7,"final":false}"#;

@@ -16,7 +16,7 @@ use oncegate_testing::{
 use rustix::process::Signal;
 use tokio::task::JoinSet;
 
-use crate::operator::roles::who_is;
+use crate::operator::who_is;
 
 /// Holds the answers to the key `slow` and to `/slow`, and answers all others.
 fn upstream() -> Upstream {

@@ -10,7 +10,7 @@ use oncegate_testing::{
 };
 use rustls::{ServerConfig, version::TLS12};
 
-use crate::proxy::upstream_tls::server;
+use super::server;
 
 const HERE: &str = "IP:127.0.0.1";
 

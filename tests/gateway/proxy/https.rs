@@ -1,49 +1,27 @@
 //! HTTPS from clients.
 
-use std::{fs, os::unix::fs::symlink, process::Stdio, sync::Arc, time::Duration};
+use std::{fs, os::unix::fs::symlink, process::Stdio, time::Duration};
 
-use oncegate_core::tls::provider;
 use oncegate_testing::{
     Config, Curl, Gateway, Home, Request, Step, Upstream,
     certificates::{Authority, Signed},
     get, post, run_with, soon,
 };
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, ServerName, pem::PemObject},
-};
+use rustls::pki_types::{CertificateDer, pem::PemObject};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
     process::Command,
 };
-use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use super::{connect, tls};
 
 const HANDSHAKES: &str = "oncegate_tls_handshakes_total";
 
 const HERE: &str = "IP:127.0.0.1";
 
-/// The fields of `listen` for this certificate.
-pub(crate) fn tls(own: &Signed) -> String {
-    let (certificate, key) = (own.certificate.display(), own.private_key.display());
-    format!("tls: {{ certificate: '{certificate}', private_key: '{key}' }}")
-}
-
 async fn start(upstream: &Upstream, own: &Signed) -> (Gateway, Home) {
     Gateway::start(&Config::to(upstream.address).listen(&tls(own))).await
-}
-
-pub(crate) async fn connect(gateway: &Gateway, ca: &Authority) -> TlsStream<TcpStream> {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(ca.certificate()).unwrap()).unwrap();
-    let config = ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .unwrap();
-    let config = config.with_root_certificates(roots).with_no_client_auth();
-    let stream = TcpStream::connect(gateway.address).await.unwrap();
-    let name = ServerName::from(gateway.address.ip());
-    let connecting = TlsConnector::from(Arc::new(config)).connect(name, stream);
-    soon("a TLS session", connecting).await.unwrap()
 }
 
 /// What `openssl s_client` prints about a connection with one request.

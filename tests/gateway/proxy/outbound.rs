@@ -6,7 +6,7 @@ use oncegate_testing::{
 };
 use rustix::process::Signal;
 
-use crate::outcomes::redirects::moved;
+use crate::outcomes::moved;
 
 const OUTBOUND: &str = "host_header: endpoint, forwarded_headers: false";
 

@@ -9,7 +9,10 @@ use tokio::{
     task::JoinSet,
 };
 
+use super::memory_of;
+
 const LENGTH: usize = 2 * 1024 * 1024 * 1024;
+
 const MEBIBYTE: usize = 1024 * 1024;
 
 /// Much more than two connections need, and much less than the body.
@@ -55,13 +58,6 @@ async fn give(stream: &mut TcpStream) {
 /// The peak of a process's resident memory in KiB.
 fn peak_of(pid: u32) -> u64 {
     memory_of(pid, "VmHWM:")
-}
-
-/// A field of the process's status, in KiB.
-pub(crate) fn memory_of(pid: u32, field: &str) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
-    line.trim().strip_suffix(" kB").unwrap().parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

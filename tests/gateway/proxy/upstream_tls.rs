@@ -1,45 +1,19 @@
 //! HTTPS to upstreams: what a handshake, a certificate and the end of a connection mean for a key.
 
-use std::{fs, path::Path, sync::Arc};
+use std::fs;
 
-use oncegate_core::tls::provider;
 use oncegate_testing::{
     Answer, Client, Config, Gateway, Home, Step, Upstream, answer,
     certificates::{Authority, Signed},
     post, run,
 };
-use rustls::{
-    RootCertStore, ServerConfig,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::WebPkiClientVerifier,
-};
 use tokio::net::TcpListener;
+
+use super::{chain, server};
 
 const CONNECTIONS: &str = "oncegate_upstream_connections_total";
 
 const HERE: &str = "IP:127.0.0.1";
-
-fn chain(path: &Path) -> Vec<CertificateDer<'static>> {
-    CertificateDer::pem_file_iter(path).unwrap().map(Result::unwrap).collect()
-}
-
-/// The TLS settings of a server. With `clients`, it asks for a certificate that they signed.
-pub(crate) fn server(own: &Signed, clients: Option<&Authority>) -> ServerConfig {
-    let config = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .unwrap();
-    let config = match clients {
-        None => config.with_no_client_auth(),
-        Some(clients) => {
-            let mut roots = RootCertStore::empty();
-            roots.add(chain(&clients.certificate()).remove(0)).unwrap();
-            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider());
-            config.with_client_cert_verifier(verifier.build().unwrap())
-        }
-    };
-    let key = PrivateKeyDer::from_pem_file(&own.private_key).unwrap();
-    config.with_single_cert(chain(&own.certificate), key).unwrap()
-}
 
 fn trusting(upstream: &Upstream, ca: &Authority, fields: &str) -> Config {
     let ca = ca.certificate();

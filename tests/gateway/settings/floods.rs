@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use oncegate_testing::{Config, Gateway, Request, Upstream, ask, post};
 use serde_json::{Map, Value, json};
 
-use crate::operator::decisions::{TOKEN, keys, left_unknown, start};
+use crate::operator::{TOKEN, keys, left_unknown, start};
 
 const MANY: usize = 25_000;
 

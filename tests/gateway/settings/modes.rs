@@ -4,7 +4,7 @@ use oncegate_testing::{
     Config, Gateway, Home, Refusing, Upstream, answer, eventually, post, run_with,
 };
 
-use crate::{outcomes::redirects::moved, webhooks::deliveries::unsigned};
+use crate::{outcomes::moved, webhooks::unsigned};
 
 /// Returns the exit code and all output.
 async fn reload_as(gateway: &Gateway, token: &str) -> (i32, String) {

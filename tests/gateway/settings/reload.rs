@@ -5,7 +5,7 @@ use oncegate_testing::{
 };
 use rustix::process::Signal;
 
-use crate::operator::decisions::command;
+use crate::operator::command;
 
 const REFUSED: &str = "reload refused, the old configuration stays in effect";
 

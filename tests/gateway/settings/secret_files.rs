@@ -6,7 +6,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use oncegate_testing::{Config, Home, PaymentApi, Upstream, ask, get, json_answer, post};
 use serde_json::json;
 
-use crate::lost_responses::probe::lose;
+use crate::lost_responses::lose;
 
 const SECRET: &str = "correct-horse-battery-staple-0123456789";
 const FROM_FILE: &str = "key_secret: '${file:key}'";

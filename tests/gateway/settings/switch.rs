@@ -8,10 +8,10 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::{
-    callers::verified_callers::{accounts, by_account},
-    lost_responses::probe::lose,
-    operator::decisions::{command, keys, left_unknown},
-    outcomes::redirects::moved,
+    callers::{accounts, by_account},
+    lost_responses::lose,
+    operator::{command, keys, left_unknown},
+    outcomes::moved,
 };
 
 const OLD: &str = "scope: [X-Api-Key]";

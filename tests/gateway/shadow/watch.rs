@@ -1,31 +1,12 @@
 //! Routes with `mode: watch`: nothing changes for clients, and the counts say what protection would do.
 
-use std::time::Duration;
-
-use oncegate_testing::{
-    Answer, Config, Gateway, Home, Upstream, answer, ask, get, post, run, soon,
-};
+use oncegate_testing::{Answer, Config, Gateway, Home, Upstream, answer, ask, get, post, run};
 use rustix::process::Signal;
+
+use super::counted;
 
 fn watching(upstream: &Upstream) -> Config {
     Config::to(upstream.address).rules("mode: watch")
-}
-
-/// Waits until `oncegate report` has these counts of the route.
-pub(crate) async fn counted(gateway: &Gateway, wanted: &[(&str, u64)]) {
-    let request = get("/api/v1/report").without("Host").header("Host", "localhost");
-    let reached = async {
-        loop {
-            let report = ask(gateway.admin, &request).await.json();
-            let counts = &report["routes"]["charges"];
-            if wanted.iter().all(|(member, count)| counts[member] == *count) {
-                return;
-            }
-            // Leaves the processor to the gateway.
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    soon(&format!("{wanted:?} in the report"), reached).await;
 }
 
 #[tokio::test]
@@ -206,7 +187,7 @@ async fn a_scope_that_hides_duplicates_gets_a_warning() {
 #[tokio::test]
 async fn following_a_redirect_is_no_mismatch_and_its_retry_is_one_duplicate() {
     let upstream = Upstream::scripted(|received| match &*received.target {
-        "/v1/charges" => crate::outcomes::redirects::moved("/v1/charges/"),
+        "/v1/charges" => crate::outcomes::moved("/v1/charges/"),
         _ => answer("201 Created", "", "paid"),
     });
     let (gateway, _home) = Gateway::start(&watching(&upstream)).await;

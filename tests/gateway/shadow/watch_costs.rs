@@ -5,7 +5,7 @@ use oncegate_testing::{
 };
 use rustix::process::Signal;
 
-use crate::shadow::watch::counted;
+use super::counted;
 
 fn watching(upstream: &Upstream) -> Config {
     Config::to(upstream.address).rules("mode: watch")

@@ -4,8 +4,8 @@ use oncegate_testing::{Config, Gateway, Home, Request, Upstream, eventually, get
 use serde_json::Value;
 
 use crate::{
-    callers::verified_callers::{accounts, by_account},
-    operator::find::{SECRET, find},
+    callers::{accounts, by_account},
+    operator::{SECRET, find},
 };
 
 const REFUSED: &str = "would have refused";

@@ -5,7 +5,8 @@ use std::time::Duration;
 use oncegate_testing::{Config, Gateway, Step, Upstream, answer, eventually, post};
 use tokio::time::Instant;
 
-use crate::{shadow::watch::counted, telemetry::held_back::printed};
+use super::counted;
+use crate::telemetry::printed;
 
 /// Holds a request that names a status until `go`, and pays each other one at once.
 fn api() -> Upstream {

@@ -3,10 +3,8 @@
 use oncegate_testing::{Config, Gateway, Home, Request, Step, Upstream, answer, eventually, post};
 use serde_json::{Value, json};
 
-use crate::{
-    shadow::watch::counted,
-    telemetry::held_back::{printed, report},
-};
+use super::counted;
+use crate::telemetry::{printed, report};
 
 /// Pays, unless the request names a fault.
 fn api() -> Upstream {

@@ -3,10 +3,10 @@
 use oncegate_testing::{Config, Gateway, Step, Upstream, get, post};
 use serde_json::json;
 
+use super::{answered, printed, report, shop, twice};
 use crate::{
-    orders::paid_once::{ORDER, carts},
-    telemetry::held_back::{answered, printed, report, shop, twice},
-    webhooks::deliveries,
+    orders::{ORDER, carts},
+    webhooks,
 };
 
 async fn counts_are(gateway: &Gateway, route: &str, succeeded: u32, failed: u32) {
@@ -59,8 +59,8 @@ async fn unprotected_requests_count_by_their_status() {
 
 #[tokio::test]
 async fn a_refused_webhook_is_in_the_report() {
-    let (_handler, gateway, _home) = deliveries::start("github", "").await;
-    let code = gateway.ask(&deliveries::unsigned()).await.code();
+    let (_handler, gateway, _home) = webhooks::start("github", "").await;
+    let code = gateway.ask(&webhooks::unsigned()).await.code();
     counts_are(&gateway, "charges", 0, 1).await;
     let text = printed(&gateway).await;
     assert!(

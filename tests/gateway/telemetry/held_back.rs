@@ -5,42 +5,14 @@ use std::time::Duration;
 use oncegate_core::domain::Clock;
 use oncegate_embedded::{Embedded, Settings};
 use oncegate_ledger::{Day, Ledger, Operator, Watch};
-use oncegate_testing::{
-    Config, Gateway, Home, Request, Step, Upstream, answer, eventually, post, run,
-};
+use oncegate_testing::{Config, Gateway, Home, Request, Step, Upstream, answer, eventually, post};
 use serde_json::{Value, json};
 
-use crate::orders::paid_once::{ORDER, carts, pay};
-
-/// Responds with the status and the location that the request names.
-pub(crate) fn shop() -> Upstream {
-    Upstream::scripted(|request| {
-        let location = request.header("x-location").map(|to| format!("Location: {to}\r\n"));
-        let status = request.header("x-status").unwrap_or("201");
-        answer(&format!("{status} Any"), &location.unwrap_or_default(), "")
-    })
-}
-
-pub(crate) fn answered(cart: &str, status: &str) -> Request {
-    pay(cart, "k").header("X-Status", status)
-}
+use super::{answered, printed, report, shop, twice};
+use crate::orders::{ORDER, carts, pay};
 
 fn redirected(cart: &str, location: &str) -> Request {
     answered(cart, "302").header("X-Location", location)
-}
-
-pub(crate) async fn twice(gateway: &Gateway, request: &Request) {
-    gateway.ask(request).await;
-    assert!(gateway.ask(request).await.is_replay());
-}
-
-pub(crate) async fn report(gateway: &Gateway) -> Value {
-    gateway.ask_api("/api/v1/report").await
-}
-
-pub(crate) async fn printed(gateway: &Gateway) -> String {
-    let report = run(&["report", "--admin", &format!("http://{}", gateway.admin)]).await;
-    String::from_utf8(report.stdout).unwrap()
 }
 
 fn row(cause: &str, count: u64, blocked: bool) -> Value {

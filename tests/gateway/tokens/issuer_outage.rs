@@ -4,7 +4,7 @@ use oncegate_testing::{Config, Gateway, Home, Request, Step, Upstream, answer};
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::callers::verified_callers::Issuer;
+use crate::callers::Issuer;
 
 const WAITING: &str = "waiting for the keys of an issuer";
 

@@ -5,7 +5,7 @@ use oncegate_testing::{
 };
 use serde_json::{Value, json};
 
-use crate::tokens::jwt::{Issuer, pay};
+use super::{Issuer, pay};
 
 fn verified(api: &Upstream, scope: &str, verifier: &str) -> Config {
     Config { rules: format!("verifier: shops, scope: [{scope}]"), ..Config::to(api.address) }

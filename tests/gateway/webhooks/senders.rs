@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Request, Step, Upstream, answer, run};
 use serde_json::json;
 
-use crate::webhooks::deliveries::{Event, SECRET, STRIPE, Signer, config, start, unsigned};
+use super::{Event, SECRET, STRIPE, Signer, config, start, unsigned};
 
 const PAGE: &str = include_str!("../../../docs/use-cases/webhooks.md");
 

@@ -4,7 +4,7 @@ use oncegate_testing::{Config, Gateway, Home, PaymentApi, Step, answer, payments
 use serde_json::{Value, json};
 
 use super::post_api;
-use crate::{lost_responses::probe::lose, operator::decisions::at_a_terminal};
+use crate::{lost_responses::lose, operator::at_a_terminal};
 
 /// Returns the id of a key whose payment is pending. The search finds it only if `is_found`.
 async fn start(is_found: bool) -> (PaymentApi, Gateway, Home, String) {

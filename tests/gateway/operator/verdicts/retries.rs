@@ -11,7 +11,7 @@ use oncegate_testing::{
 use serde_json::{Value, json};
 
 use super::post_api;
-use crate::webhooks::deliveries::{self, standard_event_named};
+use crate::webhooks::{self, standard_event_named};
 
 /// How the first request with a key ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,7 +243,7 @@ fn with(rules: &'static str) -> impl Fn(&Upstream) -> Config {
 }
 
 fn webhook(rules: &'static str) -> impl Fn(&Upstream) -> Config {
-    move |api| deliveries::config(api, "standard", rules)
+    move |api| webhooks::config(api, "standard", rules)
 }
 
 fn order(name: &str) -> Request {

@@ -4,7 +4,7 @@ use oncegate_testing::{
     Client, Config, Gateway, Home, Step, Upstream, answer, certificates::Authority, post,
 };
 
-use crate::proxy::upstream_tls::server;
+use crate::proxy::server;
 
 /// Bytes that the next request could take for its response.
 const SURPLUS: &str = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nother";

@@ -8,7 +8,7 @@ use tokio::{
     process::Command,
 };
 
-use crate::proxy::https::{connect, tls};
+use crate::proxy::{connect, tls};
 
 const TRUSTED: &str = "trusted_proxies: [127.0.0.1]";
 

@@ -3,7 +3,7 @@
 use oncegate_testing::{Config, Gateway, Upstream, answer, get};
 
 use super::peer::{Peer, command};
-use crate::proxy::streaming::memory_of;
+use crate::proxy::memory_of;
 
 /// More than a flood may cost, and much less than it sends.
 const FLAT_KIB: u64 = 16 << 10;

@@ -7,7 +7,7 @@ mod message;
 use std::collections::BTreeSet;
 
 use self::message::Echo;
-use crate::init::files::start_before;
+use crate::init::start_before;
 
 const PAGE: &str = include_str!("../../../../docs/reference/changed-headers.md");
 const FRONTS: &str = include_str!("../../../chains/fronts.txt");

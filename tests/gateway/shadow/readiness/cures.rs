@@ -7,8 +7,8 @@ use super::{
     watching,
 };
 use crate::{
-    callers::verified_callers::{accounts, by_account},
-    telemetry::held_back::printed,
+    callers::{accounts, by_account},
+    telemetry::printed,
 };
 
 #[tokio::test]

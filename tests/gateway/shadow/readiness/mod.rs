@@ -7,7 +7,7 @@ mod switch;
 use oncegate_testing::{Config, Gateway, Home, Request, Upstream, answer, eventually, post, run};
 use serde_json::Value;
 
-use crate::telemetry::held_back::report;
+use crate::telemetry::report;
 
 const ROUTE: &str = "  - name: charges\n";
 

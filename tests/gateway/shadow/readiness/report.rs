@@ -6,7 +6,7 @@ use oncegate_testing::{Gateway, Home, eventually, get, post};
 use rustix::process::Signal;
 
 use super::{api, has_rows, keyless, pay_and_wait, reload, rows, shadow, watching};
-use crate::{shadow::watch::counted, telemetry::held_back::printed};
+use crate::{shadow::counted, telemetry::printed};
 
 #[tokio::test]
 async fn each_row_is_a_request_that_protection_refuses_and_the_api_accepts() {

@@ -9,7 +9,7 @@ use oncegate_testing::{
 use rustix::process::Signal;
 
 use super::{Rehearsal, home_with, url, watching};
-use crate::proxy::upstream_tls::server;
+use crate::proxy::server;
 
 const MEMORY: &str = "kind: embedded, embedded: { durability: memory }";
 
