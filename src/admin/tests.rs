@@ -1,6 +1,6 @@
 //! Probes, metrics and the commands' client, as an operator sees them.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use axum::body::Body;
 use http::{Request, Response, StatusCode};
@@ -215,7 +215,7 @@ async fn the_client_returns_the_answers_and_errors_of_the_api() {
     let page = client(b"token").get("/keys").await.unwrap();
     assert!(page.read::<Page<Key>>().unwrap().keys.is_empty());
     let refused = client(b"wrong").get("/keys").await.unwrap_err();
-    assert!(matches!(&refused, ApiError::Refused { code, .. } if code == "unauthorized"));
+    assert_matches!(&refused, ApiError::Refused { code, .. } if code == "unauthorized");
     assert!(!format!("{:?}", client(b"wrong")).contains("wrong"));
     ApiClient::new(url.clone(), Some(&Secret::new(*b"to\nken"))).unwrap_err();
 }

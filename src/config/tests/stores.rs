@@ -1,6 +1,6 @@
 //! Checks what the sections of PostgreSQL, Redis and etcd mean. `tests/config` has their errors.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{assert_matches, collections::BTreeMap, time::Duration};
 
 use oncegate_core::{domain::Secret, tls::NameCheck};
 use oncegate_databases::{
@@ -262,9 +262,7 @@ fn only_ledgers_whose_failovers_lose_writes_have_write_back() {
     for (size, bytes) in [("off", 0), ("1GiB", 1 << 30)] {
         let text = file(&format!("kind: redis, write_back: {size}, redis: {{ hosts: a:1 }}"));
         let setup = Setup::parse("x.yaml", text.as_bytes(), &environment()).unwrap();
-        assert!(
-            matches!(&setup.ledger.kind, LedgerKind::Shared(it) if it.options.write_back == bytes)
-        );
+        assert_matches!(&setup.ledger.kind, LedgerKind::Shared(it) if it.options.write_back == bytes);
     }
     assert!(
         errors("kind: etcd, write_back: 1GiB, etcd: { hosts: a:1 }").contains("only works with")

@@ -1,7 +1,7 @@
 //! Payments through real load balancers between the gateway and the API. Their settings are those in
 //! `docs/operations/api-timeouts-and-health.md`.
 
-use std::net::SocketAddr;
+use std::{assert_matches, net::SocketAddr};
 
 use oncegate_testing::{
     Answer, Balancer, Config, Gateway, Home, Refusing, Request, Step, Upstream, answer, ask,
@@ -162,7 +162,7 @@ async fn when_the_api_takes_too_long(recipe: &Recipe) {
     let balancer = recipe.start(api.address, &[recipe.short_timeout()]).await;
     let (gateway, _home) = gateway_before(&balancer).await;
 
-    assert!(matches!(gateway.ask(&post("k")).await.status, 502 | 504));
+    assert_matches!(gateway.ask(&post("k")).await.status, 502 | 504);
 
     assert_eq!(gateway.ask(&post("k")).await.code(), "outcome-unknown");
     api.aborted(1).await;

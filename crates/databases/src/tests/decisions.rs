@@ -1,6 +1,6 @@
 //! An operator's decision changes only the attempt that it has read, and never a call that may still run.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use oncegate_core::domain::{Annex, FencingToken, KeyId, Sighting};
 use oncegate_ledger::{
@@ -42,7 +42,7 @@ async fn a_release_that_a_resend_has_overtaken_is_judged_again() {
         matches!(released, Err(DecideError::KeyChanged { now }) if now == resent.token()),
         "{released:?}"
     );
-    assert!(matches!(begin(&one.ledger, request(1)).await, Begun::InProgress));
+    assert_matches!(begin(&one.ledger, request(1)).await, Begun::InProgress);
 }
 
 #[tokio::test(start_paused = true)]
@@ -57,7 +57,7 @@ async fn a_release_whose_reply_was_lost_leaves_the_next_attempt_alone() {
     });
 
     assert!(matches!(released, Err(DecideError::NotStored { .. })), "{released:?}");
-    assert!(matches!(begin(&one.ledger, request(1)).await, Begun::InProgress));
+    assert_matches!(begin(&one.ledger, request(1)).await, Begun::InProgress);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! Erasures, as other gateways see them.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use oncegate_ledger::{
     Ended, Operator,
@@ -28,7 +28,7 @@ async fn each_erasure_changes_the_generation_of_an_idle_gateway_and_ends_none_of
     }
 
     assert!(hold.gate().is_leased());
-    assert!(matches!(hold.commit(answer("paid")).await, Ok(Ended::Completed(_))));
+    assert_matches!(hold.commit(answer("paid")).await, Ok(Ended::Completed(_)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! No key runs on a server until all gateways have found their writes there.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use oncegate_ledger::{
     Begun, CurrentRules, EndError,
@@ -48,7 +48,7 @@ async fn without_write_back_a_lost_key_stops_all_gateways_until_the_loss_is_acce
         accept_loss(&world.settings(), "test").await
     });
     accepted.unwrap();
-    assert!(matches!(late, Err(EndError::NotStored { .. })));
+    assert_matches!(late, Err(EndError::NotStored { .. }));
     for gateway in [&one, &other] {
         completed(begin(&gateway.ledger, request(1)).await);
     }
@@ -183,7 +183,7 @@ async fn a_wiped_store_runs_no_key_of_a_running_gateway_even_after_init() {
 
         world.gateway().await.never_runs(1).await;
         accept_loss(&world.settings(), "test").await.unwrap();
-        assert!(matches!(begin(&one.ledger, request(1)).await, Begun::Owner(_)));
+        assert_matches!(begin(&one.ledger, request(1)).await, Begun::Owner(_));
     }
 }
 
@@ -275,7 +275,7 @@ async fn a_lost_attempt_leaves_the_key_of_a_later_one_that_has_got_its_version()
             lost.release().await.unwrap();
         }
 
-        assert!(matches!(begin(&away.ledger, request(1)).await, Begun::InProgress));
+        assert_matches!(begin(&away.ledger, request(1)).await, Begun::InProgress);
         running.commit(answer("receipt")).await.unwrap();
     }
 }

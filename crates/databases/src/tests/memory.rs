@@ -1,6 +1,7 @@
 //! A store in memory whose servers and links fail when a test says so.
 
 use std::{
+    assert_matches,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
@@ -138,7 +139,7 @@ impl Link {
             sleep(stall).await;
             let server = &mut cluster.servers()[0];
             server.is_down = false;
-            assert!(matches!(server.apply(&batch, false), Ok(Applied::Yes(_))));
+            assert_matches!(server.apply(&batch, false), Ok(Applied::Yes(_)));
         });
         true
     }

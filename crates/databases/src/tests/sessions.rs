@@ -1,6 +1,6 @@
 //! Leases end before their sessions, and sessions separate keys in progress from unknown ones.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use oncegate_core::domain::{Cause, Clock, ClockControl, KeyId};
 use oncegate_ledger::{
@@ -80,7 +80,7 @@ async fn a_gate_stays_closed_although_its_session_has_survived() {
     executing(&gateway.ledger, request(3)).await;
 
     assert!(hold.gate().open().is_err());
-    assert!(matches!(hold.release().await, Ok(Ended::Released)));
+    assert_matches!(hold.release().await, Ok(Ended::Released));
 }
 
 #[tokio::test(start_paused = true)]
@@ -97,7 +97,7 @@ async fn an_outage_of_the_store_ends_no_session() {
 
     sleep(SESSION_TIMEOUT / 2).await;
 
-    assert!(matches!(begin(&other.ledger, request(1)).await, Begun::InProgress));
+    assert_matches!(begin(&other.ledger, request(1)).await, Begun::InProgress);
 }
 
 #[tokio::test(start_paused = true)]
@@ -116,7 +116,7 @@ async fn a_late_answer_is_stored_unless_an_operator_has_decided() {
 
     let Ok(Ended::Decided(record)) = decided.commit(answer("receipt")).await else { panic!() };
     assert_eq!(record.response, answer("by hand"));
-    assert!(matches!(late.commit(answer("receipt")).await, Ok(Ended::Completed(_))));
+    assert_matches!(late.commit(answer("receipt")).await, Ok(Ended::Completed(_)));
     assert_eq!(completed(begin(&other.ledger, request(2)).await).response, answer("receipt"));
 }
 
@@ -128,9 +128,9 @@ async fn a_call_that_settles_takes_its_key_back_and_is_not_released_meanwhile() 
     let token = hold.token();
     one.cut();
     unknown(begin(&other.ledger, patient(1)).await);
-    assert!(matches!(other.shared.release(KEY, token).await, Err(DecideError::CallOpen { .. })));
+    assert_matches!(other.shared.release(KEY, token).await, Err(DecideError::CallOpen { .. }));
     let sighted = other.shared.amend(KEY, token, Amendment::Sighted).await;
-    assert!(matches!(sighted, Err(EraseError::Decide(DecideError::CallOpen { .. }))));
+    assert_matches!(sighted, Err(EraseError::Decide(DecideError::CallOpen { .. })));
     one.link.plan().faults = vec![Some(Fault::LostReply)];
     one.heal();
 
@@ -150,7 +150,7 @@ async fn a_key_is_forced_only_after_any_call_has_ended() {
     let hold = executing(&gateway.ledger, request(1)).await;
     let force = async || gateway.shared.force(KEY, Some(hold.token()), CALL).await;
     sleep(CALL + SESSION_TIMEOUT).await;
-    assert!(matches!(force().await, Err(DecideError::NotForced { .. })));
+    assert_matches!(force().await, Err(DecideError::NotForced { .. }));
     sleep(6 * SECOND).await;
 
     force().await.unwrap();

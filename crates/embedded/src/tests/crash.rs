@@ -1,6 +1,7 @@
 //! Power cuts at random moments of a busy ledger.
 
 use std::{
+    assert_matches,
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
@@ -76,7 +77,7 @@ async fn client(ledger: Arc<dyn Ledger>, key: u8, log: Log) {
         Plan::Release => hold.release().await,
         Plan::Abandon => hold.abandon(Cause::TimedOut).await,
     };
-    assert!(matches!(ended, Ok(Ended::Completed(_) | Ended::Released | Ended::Unknown)));
+    assert_matches!(ended, Ok(Ended::Completed(_) | Ended::Released | Ended::Unknown));
     step(Step::EndTold);
 }
 

@@ -1,6 +1,6 @@
 //! Disks that are full, broken or replaced.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, Clock, FencingToken, KeyId};
 use oncegate_ledger::{
@@ -100,8 +100,8 @@ async fn an_answer_that_cannot_be_stored_is_stored_later() {
 
     let error = hold.commit(answer("receipt")).await.unwrap_err();
 
-    assert!(matches!(error, EndError::NotStored { .. }));
-    assert!(matches!(sooner_or_later(&ledger, request(1)).await, Begun::InProgress));
+    assert_matches!(error, EndError::NotStored { .. });
+    assert_matches!(sooner_or_later(&ledger, request(1)).await, Begun::InProgress);
     disk.fail(false);
     completed(sooner_or_later(&ledger, patient(1)).await);
     let reopened = healthy(&disk.cut(|| false));
@@ -140,7 +140,7 @@ async fn closing_on_a_broken_disk_waits_for_ends_only() {
     disk.fail(true);
     ledger.begin(request(2)).await.unwrap_err();
     let error = hold.commit(answer("receipt")).await.unwrap_err();
-    assert!(matches!(error, EndError::NotStored { .. }));
+    assert_matches!(error, EndError::NotStored { .. });
 
     let mut closed = tokio_test::task::spawn(ledger.close());
     tokio_test::assert_pending!(closed.poll());
@@ -165,7 +165,7 @@ async fn one_failure_at_any_write_costs_no_request_and_runs_none_twice() {
             let ledger = healthy(&disk);
             disk.fail_after(patience, lies);
             let hold = executing(&ledger, request(1)).await;
-            assert!(matches!(begin(&ledger, request(1)).await, Begun::InProgress));
+            assert_matches!(begin(&ledger, request(1)).await, Begun::InProgress);
             hold.commit(answer("receipt")).await.unwrap();
             owner(begin(&ledger, request(2)).await).release().await.unwrap();
             completed(begin(&ledger, request(1)).await);

@@ -1,6 +1,6 @@
 //! A ledger goes on only with the file that has its keys.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{assert_matches, fs, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{Ledger, backend::Handover, suite::operator::left_unknown};
@@ -37,12 +37,12 @@ async fn a_successor_refuses_another_format_a_missing_file_and_a_copy() {
     let refusal = |handover| Awaited::succeed(Settings::file(&path), handover).unwrap_err();
 
     let newer = Handover { format: FORMAT + 1, ..HANDOVER };
-    assert!(matches!(refusal(newer), OpenError::Version { .. }));
+    assert_matches!(refusal(newer), OpenError::Version { .. });
     fs::rename(&path, &moved).unwrap();
-    assert!(matches!(refusal(HANDOVER), OpenError::Io { .. }));
+    assert_matches!(refusal(HANDOVER), OpenError::Io { .. });
     assert!(!path.exists());
     fs::copy(&moved, &path).unwrap();
-    assert!(matches!(refusal(HANDOVER), OpenError::Io { .. }));
+    assert_matches!(refusal(HANDOVER), OpenError::Io { .. });
 }
 
 #[tokio::test]

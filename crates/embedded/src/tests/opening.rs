@@ -1,6 +1,6 @@
 //! Which files are accepted as a ledger.
 
-use std::{ops::ControlFlow, os::unix::fs::PermissionsExt, path::Path, sync::Arc};
+use std::{assert_matches, ops::ControlFlow, os::unix::fs::PermissionsExt, path::Path, sync::Arc};
 
 use oncegate_core::domain::Clock;
 use oncegate_ledger::{
@@ -84,8 +84,8 @@ async fn a_file_without_a_ledger_becomes_one_only_by_init() {
     for path in [missing, empty, blank] {
         let settings = Settings { creates_file: false, ..Settings::file(&path) };
         for _twice in 0..2 {
-            assert!(matches!(Embedded::open(&settings), Err(OpenError::Missing { .. })));
-            assert!(matches!(crate::inventory(&settings), Err(OpenError::Missing { .. })));
+            assert_matches!(Embedded::open(&settings), Err(OpenError::Missing { .. }));
+            assert_matches!(crate::inventory(&settings), Err(OpenError::Missing { .. }));
             assert!(settings.standing().await.is_err());
             assert_eq!(crate::examine(&settings)[0].severity, Severity::Fail);
         }
@@ -240,7 +240,7 @@ async fn a_damaged_file_is_refused_and_kept() {
 fn a_missing_folder_is_named() {
     let error = open(Path::new("/nowhere/ledger.redb")).unwrap_err();
 
-    assert!(matches!(error, OpenError::Io { .. }));
+    assert_matches!(error, OpenError::Io { .. });
     assert!(error.to_string().contains("/nowhere/ledger.redb"));
 }
 
@@ -259,7 +259,7 @@ async fn a_file_that_is_opened_again_has_everything() {
     hold.commit(answer("receipt")).await.unwrap();
     completed(begin(&shared, request(1)).await);
     completed(begin(&shared, request(2)).await);
-    assert!(matches!(open(&path).unwrap_err(), OpenError::InUse { .. }));
+    assert_matches!(open(&path).unwrap_err(), OpenError::InUse { .. });
 }
 
 /// A process that waits for the file must not get it while attempts run here.

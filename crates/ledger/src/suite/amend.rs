@@ -1,6 +1,6 @@
 //! How a ledger retries with receipts, stores sightings, and frees keys without a person's search.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use http::StatusCode;
 use oncegate_core::domain::{
@@ -147,7 +147,7 @@ pub async fn only_a_stored_failure_or_an_event_is_released<H: OperatorHarness>()
         assert!(token > earlier && hold.attempt() == 1);
         if H::HAS_RECORD_STORE {
             hold.commit(StoredResponse { status, ..answer("body") }).await.unwrap();
-            assert!(matches!(release(token, true).await, Err(EraseError::Unsupported(_))));
+            assert_matches!(release(token, true).await, Err(EraseError::Unsupported(_)));
             completed(begin(&ledger, request(1)).await);
             return;
         }

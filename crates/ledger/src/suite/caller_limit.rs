@@ -1,6 +1,6 @@
 //! What a ledger does with a caller that is over its limit. Each ledger's own test fills the store.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use oncegate_core::domain::Cause;
 
@@ -26,8 +26,8 @@ pub async fn refuses_only_new_keys(ledger: &Arc<dyn Ledger>) {
 
     // The retry comes first, because ZooKeeper skips the read of a key after many new ones.
     assert_eq!(completed(begin(ledger, over_limit(request(201))).await).response, answer("paid"));
-    assert!(matches!(begin(ledger, over_limit(other(201))).await, Begun::FingerprintMismatch(..)));
-    assert!(matches!(begin(ledger, over_limit(request(203))).await, Begun::InProgress));
+    assert_matches!(begin(ledger, over_limit(other(201))).await, Begun::FingerprintMismatch(..));
+    assert_matches!(begin(ledger, over_limit(request(203))).await, Begun::InProgress);
     running.commit(answer("paid")).await.unwrap();
     unknown(begin(ledger, over_limit(request(202))).await);
     let resent = executing(ledger, over_limit(takeover(202, 3))).await;

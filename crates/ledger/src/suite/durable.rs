@@ -1,6 +1,6 @@
 //! What survives the process that wrote it.
 
-use std::pin::pin;
+use std::{assert_matches, pin::pin};
 
 use oncegate_core::domain::Cause;
 use tokio_test::{assert_pending, task};
@@ -113,6 +113,6 @@ pub async fn a_hold_is_lost_when_the_ledger_is_closed<H: Harness>() {
     assert!(hold.gate().open().is_err());
     assert_eq!(hold.commit(answer("late")).await.unwrap_err(), EndError::LockLost);
     let refused = ledger.begin(request(2)).await.unwrap_err();
-    assert!(matches!(refused, LedgerError::Unavailable { .. }));
+    assert_matches!(refused, LedgerError::Unavailable { .. });
     assert!(ledger.health().is_err());
 }

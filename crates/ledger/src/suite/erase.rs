@@ -1,5 +1,7 @@
 //! How an operator erases responses, and how a ledger keeps encrypted ones.
 
+use std::assert_matches;
+
 use oncegate_core::domain::{KeyId, Record};
 
 use super::{
@@ -25,7 +27,7 @@ pub async fn an_erased_key_stays_used_as_long_as_before<H: OperatorHarness>() {
         assert_eq!(Some(erased), operator.show(KEY).await.unwrap());
         assert_eq!(*completed(begin(&ledger, request(1)).await), tombstone);
         let another = begin(&ledger, other(1)).await;
-        assert!(matches!(another, Begun::FingerprintMismatch(KeyState::Completed, _)));
+        assert_matches!(another, Begun::FingerprintMismatch(KeyState::Completed, _));
     }
     harness.advance(COMPLETED / 2 + MARGIN).await;
     assert_eq!(owner(begin(&ledger, request(1)).await).attempt(), 1);

@@ -1,6 +1,6 @@
 //! A key has one holder at a time, and other requests wait or are refused.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Cause;
 use tokio::{task::JoinSet, time::Instant};
@@ -34,7 +34,7 @@ pub async fn keys_are_independent<H: Harness>() {
 
     first.commit(answer("one")).await.unwrap();
 
-    assert!(matches!(begin(&ledger, request(2)).await, Begun::InProgress));
+    assert_matches!(begin(&ledger, request(2)).await, Begun::InProgress);
     second.release().await.unwrap();
     completed(begin(&ledger, request(1)).await);
     owner(begin(&ledger, request(2)).await);
@@ -61,7 +61,7 @@ pub async fn another_request_is_refused_while_the_first_is_held<H: Harness>() {
     let wait_until = Some(Instant::now() + Duration::from_mins(1));
     let begun = begin(&ledger, Begin { wait_until, ..other(1) }).await;
 
-    assert!(matches!(begun, Begun::FingerprintMismatch(KeyState::InProgress, _)));
+    assert_matches!(begun, Begun::FingerprintMismatch(KeyState::InProgress, _));
 }
 
 pub async fn a_waiter_is_given_the_answer_when_the_holder_commits<H: Harness>() {
@@ -100,7 +100,7 @@ pub async fn a_waiter_is_refused_after_its_wait<H: Harness>() {
 
     let begun = begin(&ledger, Begin { wait_until: Some(started + wait), ..request(1) }).await;
 
-    assert!(matches!(begun, Begun::InProgress));
+    assert_matches!(begun, Begun::InProgress);
     assert!(started.elapsed() >= wait);
     hold.release().await.unwrap();
 }

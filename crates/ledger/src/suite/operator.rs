@@ -1,6 +1,6 @@
 //! How an operator decides about unknown keys.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, FencingToken, KeyId, Retention};
 use tokio::task::JoinSet;
@@ -31,7 +31,7 @@ const KEY: KeyId = KeyId::from_bytes([1; 32]);
 pub async fn left_unknown(ledger: &Arc<dyn Ledger>, key: u8) -> FencingToken {
     let hold = executing(ledger, request(key)).await;
     let token = hold.token();
-    assert!(matches!(hold.abandon(Cause::TimedOut).await, Ok(Ended::Unknown)));
+    assert_matches!(hold.abandon(Cause::TimedOut).await, Ok(Ended::Unknown));
     token
 }
 
@@ -52,7 +52,7 @@ pub async fn a_resolved_key_gives_the_operators_answer<H: OperatorHarness>() {
         assert_eq!(completed(begin(&ledger, request(1)).await), record);
         assert_eq!(completed(begin(&ledger, takeover(1, 9)).await).response, answer("by hand"));
         let another = begin(&ledger, other(1)).await;
-        assert!(matches!(another, Begun::FingerprintMismatch(KeyState::Completed, _)));
+        assert_matches!(another, Begun::FingerprintMismatch(KeyState::Completed, _));
     }
 }
 
@@ -90,7 +90,7 @@ pub async fn a_released_key_begins_a_new_life<H: OperatorHarness>() {
     let hold = executing(&ledger, other(1)).await;
     assert_eq!(hold.attempt(), 1);
     assert!(hold.token() > token);
-    assert!(matches!(hold.release().await, Ok(Ended::Released)));
+    assert_matches!(hold.release().await, Ok(Ended::Released));
     let hold = executing(&ledger, request(1)).await;
     hold.commit(answer("receipt")).await.unwrap();
     assert_eq!(completed(begin(&ledger, request(1)).await).response, answer("receipt"));
@@ -117,7 +117,7 @@ pub async fn a_takeover_under_way_is_not_decided_about<H: OperatorHarness>() {
     let hold = executing(&ledger, takeover(1, 2)).await;
 
     let token = hold.token();
-    assert!(matches!(operator.release(KEY, token).await, Err(DecideError::InProgress)));
+    assert_matches!(operator.release(KEY, token).await, Err(DecideError::InProgress));
     hold.abandon(Cause::Interrupted).await.unwrap();
 
     operator.release(KEY, token).await.unwrap();
@@ -165,11 +165,8 @@ pub async fn a_completed_key_is_not_decided_about<H: OperatorHarness>() {
     for (key, token, said) in [(KEY, first, "receipt"), (second, token, "by hand")] {
         let resolved = operator.resolve(key, token, answer("another")).await;
         assert!(matches!(resolved, Err(DecideError::Completed)), "{resolved:?}");
-        assert!(matches!(operator.release(key, token).await, Err(DecideError::Completed)));
-        assert!(matches!(
-            operator.force(key, Some(token), CALL).await,
-            Err(DecideError::Completed)
-        ));
+        assert_matches!(operator.release(key, token).await, Err(DecideError::Completed));
+        assert_matches!(operator.force(key, Some(token), CALL).await, Err(DecideError::Completed));
         let number = key.as_bytes()[0];
         assert_eq!(completed(begin(&ledger, request(number)).await).response, answer(said));
     }
@@ -188,8 +185,8 @@ pub async fn an_absent_key_is_not_decided_about<H: OperatorHarness>() {
         assert_eq!(operator.show(key).await.unwrap(), None);
         let resolved = operator.resolve(key, token, answer("by hand")).await;
         assert!(matches!(resolved, Err(DecideError::Absent)), "{resolved:?}");
-        assert!(matches!(operator.release(key, token).await, Err(DecideError::Absent)));
-        assert!(matches!(operator.force(key, None, CALL).await, Err(DecideError::Absent)));
+        assert_matches!(operator.release(key, token).await, Err(DecideError::Absent));
+        assert_matches!(operator.force(key, None, CALL).await, Err(DecideError::Absent));
     }
 }
 
@@ -197,7 +194,7 @@ pub async fn a_key_that_is_unknown_is_not_forced<H: OperatorHarness>() {
     let (_harness, ledger, operator) = start::<H>().await;
     let token = left_unknown(&ledger, 1).await;
 
-    assert!(matches!(operator.force(KEY, Some(token), CALL).await, Err(DecideError::NotHeld)));
+    assert_matches!(operator.force(KEY, Some(token), CALL).await, Err(DecideError::NotHeld));
 
     unknown(begin(&ledger, request(1)).await);
 }

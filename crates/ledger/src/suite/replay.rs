@@ -1,5 +1,7 @@
 //! Every retry gets the stored answer until its retention ends.
 
+use std::assert_matches;
+
 use oncegate_core::domain::{StoredBody, StoredResponse};
 
 use super::{
@@ -54,7 +56,7 @@ pub async fn another_request_is_refused_by_a_completed_key<H: Harness>() {
 
     let begun = begin(&ledger, other(1)).await;
 
-    assert!(matches!(begun, Begun::FingerprintMismatch(KeyState::Completed, _)));
+    assert_matches!(begun, Begun::FingerprintMismatch(KeyState::Completed, _));
     completed(begin(&ledger, request(1)).await);
 }
 

@@ -1,6 +1,6 @@
 //! A key runs once while its scope or `key_secret` changes.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{Cause, KeyId, Timestamp};
 
@@ -68,7 +68,7 @@ pub async fn a_waiter_from_before_a_switch_never_creates_the_old_key<H: Harness>
         let (waited, ()) = tokio::join!(biased; ledger.begin_either(ids), async {
             switch(&ledger, NEW).await;
             let (side, begun) = ledger.begin_either(both(request(key))).await.unwrap();
-            assert!(matches!((side, begun), (Side::Previous, Begun::InProgress)));
+            assert_matches!((side, begun), (Side::Previous, Begun::InProgress));
             drop(hold);
         });
         let owned = waited.ok().map(|(side, begun)| (side, owner(begun).attempt()));
@@ -112,7 +112,7 @@ pub async fn equal_ids_are_one_key<H: Harness>() {
     let _hold = owner(ledger.begin_either(ids.clone()).await.unwrap().1);
     switch(&ledger, NEW).await;
 
-    assert!(matches!(ledger.begin_either(ids).await, Ok((Side::Current, Begun::InProgress))));
+    assert_matches!(ledger.begin_either(ids).await, Ok((Side::Current, Begun::InProgress)));
 }
 
 /// Returns once new keys get the `wanted` id.

@@ -1,5 +1,7 @@
 //! An attempt that ends before its gate frees the key. After the gate, the key is unknown.
 
+use std::assert_matches;
+
 use oncegate_core::domain::{Cause, Retention};
 
 use super::{
@@ -41,7 +43,7 @@ pub async fn an_unknown_key_is_granted_after_its_retention_only<H: Harness>() {
     let hold = owner(begin(&ledger, request(1)).await);
     assert_eq!(hold.attempt(), 1);
     // The first attempt after the retention: nothing has run yet.
-    assert!(matches!(hold.release().await, Ok(Ended::Released)));
+    assert_matches!(hold.release().await, Ok(Ended::Released));
 }
 
 pub async fn an_unknown_key_without_retention_stays_unknown<H: Harness>() {
@@ -65,7 +67,7 @@ pub async fn another_request_is_refused_by_an_unknown_key<H: Harness>() {
         begin(&ledger, other(1)).await,
         begin(&ledger, Begin { takeover: takeover(1, 9).takeover, ..other(1) }).await,
     ] {
-        assert!(matches!(begun, Begun::FingerprintMismatch(KeyState::Unknown, _)));
+        assert_matches!(begun, Begun::FingerprintMismatch(KeyState::Unknown, _));
     }
 }
 
@@ -80,7 +82,7 @@ pub async fn a_takeover_is_a_further_attempt_with_a_higher_token<H: Harness>() {
 
     assert_eq!(second.attempt(), 2);
     assert!(second.token() > token);
-    assert!(matches!(begin(&ledger, takeover(1, 3)).await, Begun::InProgress));
+    assert_matches!(begin(&ledger, takeover(1, 3)).await, Begun::InProgress);
     second.abandon(Cause::Interrupted).await.unwrap();
     let intent = unknown(begin(&ledger, request(1)).await);
     assert_eq!((intent.attempt, intent.may_have_run), (2, true));
@@ -106,7 +108,7 @@ pub async fn a_release_after_a_takeover_leaves_the_key_unknown<H: Harness>() {
 
     let ended = owner(begin(&ledger, takeover(1, 2)).await).release().await.unwrap();
 
-    assert!(matches!(ended, Ended::Unknown));
+    assert_matches!(ended, Ended::Unknown);
     assert_eq!(unknown(begin(&ledger, request(1)).await).cause, Some(Cause::TimedOut));
 }
 
@@ -130,6 +132,6 @@ pub async fn a_release_frees_an_unknown_key_if_each_request_runs<H: Harness>() {
 
     let next = executing(&ledger, Begin { takeover: Takeover::ALWAYS, ..request(1) }).await;
 
-    assert!(matches!(next.release().await, Ok(Ended::Released)));
+    assert_matches!(next.release().await, Ok(Ended::Released));
     assert_eq!(owner(begin(&ledger, patient(1)).await).attempt(), 1);
 }

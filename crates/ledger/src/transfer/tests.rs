@@ -1,6 +1,6 @@
 //! An export is read as it was written, and nothing else opens a target.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use oncegate_core::domain::{FencingToken, KeyId, ProbeResult, Probed, StoredBody, Timestamp};
 use proptest::{collection::vec, option, prelude::*, strategy::ValueTree, test_runner::TestRunner};
@@ -128,7 +128,7 @@ proptest! {
 #[test]
 fn an_export_that_is_cut_anywhere_has_no_end() {
     let (items, bytes) = sample();
-    assert!(matches!(read(&[]).1, Err(StreamError::Empty)));
+    assert_matches!(read(&[]).1, Err(StreamError::Empty));
     for length in 1..bytes.len() {
         let (found, end) = read(&bytes[..length]);
         assert!(matches!(end, Err(StreamError::Cut(_))), "{length}: {end:?}");
@@ -153,7 +153,7 @@ fn a_missing_frame_and_bytes_after_the_end_are_noticed() {
     let end_frame = 1 + 4 + 16 + 32;
     let [one, two] = [1, 2].map(|count| written(&items[..count]).len() - end_frame);
     for changed in [[&bytes[..one], &bytes[two..]].concat(), [&bytes[..], b"\r\n"].concat()] {
-        assert!(matches!(read(&changed).1, Err(StreamError::Damaged { .. })));
+        assert_matches!(read(&changed).1, Err(StreamError::Damaged { .. }));
     }
 }
 
@@ -166,14 +166,14 @@ fn a_conversion_like_text_is_told_from_other_input() {
     let lines: Vec<&[u8]> = bytes.split(|byte| *byte == b'\n').collect();
     let ascii = text.replace(|c: char| !c.is_ascii(), "?").into_bytes();
     for converted in [utf16, text.as_bytes().to_vec(), lines.join(&b"\r\n"[..]), ascii] {
-        assert!(matches!(read(&converted).1, Err(StreamError::Converted)));
+        assert_matches!(read(&converted).1, Err(StreamError::Converted));
     }
     for foreign in [&b"\x1f\x8b\x08\0"[..], b"oncegate: the ledger is sealed\n", b"{}"] {
-        assert!(matches!(read(foreign).1, Err(StreamError::Foreign)));
+        assert_matches!(read(foreign).1, Err(StreamError::Foreign));
     }
     let mut newer = bytes.clone();
     newer[20] = 2;
-    assert!(matches!(read(&newer).1, Err(StreamError::Version(2))));
+    assert_matches!(read(&newer).1, Err(StreamError::Version(2)));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Lost sessions, undone attempts and stray nodes.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::AttemptId;
 use oncegate_ledger::{
@@ -68,7 +68,7 @@ async fn a_key_is_released_only_once_a_call_without_its_lock_has_ended() {
     let released = timeout(SOON, vanished).await.expect("the lock vanishes");
     assert!(matches!(released, Err(DecideError::CallOpen { .. })), "{released:?}");
     let sighted = ledger.amend(key, hold.token(), Amendment::Sighted).await;
-    assert!(matches!(sighted, Err(EraseError::Decide(DecideError::CallOpen { .. }))));
+    assert_matches!(sighted, Err(EraseError::Decide(DecideError::CallOpen { .. })));
 
     ledger.core.time().pass(CALL + ledger.core.settings.ensemble.session_timeout);
     ledger.release(key, hold.token()).await.unwrap();

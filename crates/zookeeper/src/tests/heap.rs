@@ -1,6 +1,6 @@
 //! The estimate of the heap, and what a full ledger still does.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 use oncegate_core::{
@@ -133,9 +133,9 @@ async fn gateways_stop_at_two_thirds_of_the_heap_and_go_on_when_keys_expire() {
 
     // Well below the size, so that no error of the estimate matters.
     gateways[0].core.settings.key_rules.set_heap(Some(14 * MIB + for_cache));
-    assert!(matches!(ledger.begin(request(4)).await, Err(LedgerError::Overloaded { .. })));
+    assert_matches!(ledger.begin(request(4)).await, Err(LedgerError::Overloaded { .. }));
     assert!(!ledger.may_have(request(4).key).await.unwrap());
-    assert!(matches!(ledger.begin(request(1)).await, Ok(Begun::Completed(_))));
+    assert_matches!(ledger.begin(request(1)).await, Ok(Begun::Completed(_)));
     running.commit(answer("paid")).await.unwrap();
     executing(&ledger, takeover(2, 3)).await.commit(answer("paid")).await.unwrap();
 

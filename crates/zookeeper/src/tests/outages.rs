@@ -1,6 +1,6 @@
 //! Faults that overlap, on servers in memory.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::Cause;
 use oncegate_ledger::{
@@ -109,7 +109,7 @@ async fn after_an_outage_a_gateway_runs_its_unsent_key_and_soon_reports_the_sent
     let recovered = Instant::now();
 
     assert_eq!(owner(begin(&first, patient(1)).await).attempt(), 1);
-    assert!(matches!(begin(&first, request(2)).await, Begun::InProgress));
+    assert_matches!(begin(&first, request(2)).await, Begun::InProgress);
     unknown(begin(&first, patient(2)).await);
 
     assert!(recovered.elapsed() < Duration::from_secs(9), "{:?}", recovered.elapsed());

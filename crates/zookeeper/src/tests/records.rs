@@ -1,6 +1,6 @@
 //! Completed records leave ZooKeeper, and no request runs again because of that.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_core::domain::{KeyId, StoredBody, StoredResponse};
 use oncegate_ledger::{
@@ -108,7 +108,7 @@ async fn an_answer_that_left_zookeeper_is_replayed_until_its_retention_ends() {
 
     let record = completed(begin(&gateway.any, request(1)).await);
     assert_eq!(record.response, answer("receipt"));
-    assert!(matches!(begin(&gateway.any, other(1)).await, Begun::FingerprintMismatch(..)));
+    assert_matches!(begin(&gateway.any, other(1)).await, Begun::FingerprintMismatch(..));
 
     tokio::time::sleep(Duration::from_millis(2)).await;
     gateway.ledger.core.time().pass(COMPLETED + Duration::from_secs(1));

@@ -1,5 +1,7 @@
 //! What the API shows, and the decisions that it stores.
 
+use std::assert_matches;
+
 use axum::body::Body;
 use http::Method;
 use oncegate_core::domain::StoredBody;
@@ -183,7 +185,7 @@ async fn a_decision_without_a_reason_or_with_an_answer_that_cannot_be_replayed_i
     assert_eq!(harness.post(&resolve, &large).await.code(), "request-too-large");
     let huge = json!({ "reason": "r", "status": 200, "body": "x".repeat(1024 * 1024) });
     assert_eq!(harness.post(&resolve, &huge).await.code(), "request-too-large");
-    assert!(matches!(harness.begin(1, Takeover::Never).await, Begun::Unknown(_)));
+    assert_matches!(harness.begin(1, Takeover::Never).await, Begun::Unknown(_));
 
     let largest = json!({
         "reason": "r", "fencing_token": token, "status": 200, "body": "x".repeat(512 * 1024),

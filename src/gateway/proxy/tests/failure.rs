@@ -1,6 +1,6 @@
 //! Errors, and what they say about the request.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use http_body_util::BodyExt;
 use oncegate_ledger::Gate;
@@ -241,7 +241,7 @@ async fn the_time_of_a_keyed_request_ends_with_the_last_byte_of_the_answer() {
             timeout(Duration::from_secs(3), longer).await
         };
         let (with_key, without_key) = tokio::join!(with_key, without_key);
-        assert!(matches!(with_key, Err(UpstreamError::TimedOut)));
+        assert_matches!(with_key, Err(UpstreamError::TimedOut));
         without_key.unwrap_err();
     })
     .await;
@@ -259,7 +259,7 @@ async fn an_unkeyed_answer_that_pauses_for_too_long_fails() {
         let mut settings = settings(&[address]);
         settings.stream_timeout = Duration::from_millis(50);
         let answer = Upstream::for_tests(settings).unwrap().forward(get("/")).await;
-        assert!(matches!(text(answer).await, Err(UpstreamError::TimedOut)));
+        assert_matches!(text(answer).await, Err(UpstreamError::TimedOut));
     })
     .await;
 }

@@ -1,6 +1,6 @@
 //! A search that covers only one of the places in which a request can have its key.
 
-use std::sync::Mutex;
+use std::{assert_matches, sync::Mutex};
 
 use oncegate_testing::{
     Config, Gateway, Home, Received, Request, Step, Upstream, answer, eventually, payments_found,
@@ -67,7 +67,7 @@ impl Shop {
         let missing = async || gateway.look_up("o1").await["release_after"]["missing"].take();
         eventually("release_after", async || missing().await != "time").await;
         for control in controls {
-            assert!(matches!(gateway.ask(control).await.status, 201 | 402));
+            assert_matches!(gateway.ask(control).await.status, 201 | 402);
         }
         let sent = || self.upstream.all().iter().filter(|it| !it.target.contains('?')).count();
         let before = sent();

@@ -1,5 +1,7 @@
 //! Which headers are valid keys.
 
+use std::assert_matches;
+
 use http::{HeaderMap, HeaderName, HeaderValue};
 use proptest::prelude::*;
 
@@ -103,7 +105,7 @@ fn the_error_of_a_malformed_key_has_its_position() {
     assert_eq!(read("\"ab\\\""), Err(KeyError::Unterminated));
     assert_eq!(read("\""), Err(KeyError::Unterminated));
     assert_eq!(read("\"a\"b"), Err(KeyError::Malformed { at: 3 }));
-    assert!(matches!(read(r#""a\n""#), Err(KeyError::Malformed { .. })));
+    assert_matches!(read(r#""a\n""#), Err(KeyError::Malformed { .. }));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The driver with real members. `ONCEGATE_TEST_ETCD` lists the shared ones.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
@@ -213,7 +213,7 @@ async fn a_connection_moves_to_another_member_and_needs_a_majority() {
     let member = Link::reach(&with_login, host.clone(), &[host.parse().unwrap()]).await.unwrap();
     let refusal = member.into_voter().await.unwrap_err().to_string();
     assert!(refusal.contains("no leader"), "a login doesn't wait for a leader: {refusal}");
-    assert!(matches!(store.read(&["before".into()]).await, Err(StoreError::Unavailable(_))));
+    assert_matches!(store.read(&["before".into()]).await, Err(StoreError::Unavailable(_)));
     assert_finds(&settings, Severity::Fail, "start a majority").await;
 }
 
@@ -226,11 +226,11 @@ async fn a_restored_cluster_refuses_the_batches_for_the_old_one() {
     servers.run("backup");
     servers.run("restore");
     // The caller must learn that the cluster may be another.
-    assert!(matches!(store.status().await, Err(StoreError::Unavailable(_))));
+    assert_matches!(store.status().await, Err(StoreError::Unavailable(_)));
 
     let late = Batch { server, changes: vec![insert("late", 0, 1)], ..Batch::default() };
     let refused = store.apply(&late).await.unwrap();
-    assert!(matches!(refused, Applied::Refused { server, .. } if server != late.server));
+    assert_matches!(refused, Applied::Refused { server, .. } if server != late.server);
     assert!(!has(&mut *store, "late").await);
 }
 

@@ -1,6 +1,6 @@
 //! The driver with real servers. `ONCEGATE_TEST_REDIS` lists the shared ones.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use bytes::Bytes;
 use oncegate_core::domain::Secret;
@@ -74,7 +74,7 @@ async fn an_eviction_stops_batches_and_scans_until_the_repair() {
         servers.run(&format!("cli 1 DEL oncegate:{key}"));
         let refused = write(&mut *store, vec![insert("new", 0, 1)], false).await;
         assert!(matches!(refused, Err(StoreError::Damaged(_))), "{key}: {refused:?}");
-        assert!(matches!(store.scan(&last_by_rank(1)).await, Err(StoreError::Damaged(_))));
+        assert_matches!(store.scan(&last_by_rank(1)).await, Err(StoreError::Damaged(_)));
 
         settings.repair().await.unwrap();
         assert_eq!(store.scan(&last_by_rank(128)).await.unwrap(), left, "{key}");
@@ -109,7 +109,7 @@ async fn a_restart_keeps_the_rows_and_the_lineage_but_not_the_server_id() {
     servers.run("kill 1");
     servers.run("restart 1");
     // The caller must learn that the server may be another.
-    assert!(matches!(store.status().await, Err(StoreError::Unavailable(_))));
+    assert_matches!(store.status().await, Err(StoreError::Unavailable(_)));
     let after = store.status().await.unwrap();
     assert_eq!(after.lineage, before.lineage);
     // The server has also forgotten the script.
@@ -133,7 +133,7 @@ async fn a_connection_follows_a_failover_to_a_new_id_and_lineage() {
     assert_finds(&settings, Severity::Fail, "several servers take writes").await;
     servers.run("follow 1 2");
     // A former primary serves no stale row.
-    assert!(matches!(reader.read(&["row".into()]).await, Err(StoreError::Unavailable(_))));
+    assert_matches!(reader.read(&["row".into()]).await, Err(StoreError::Unavailable(_)));
     let after = reader.status().await.unwrap();
     assert_eq!(after.address, settings.hosts[1]);
     assert_ne!(after.server, before.server);
@@ -209,7 +209,7 @@ async fn writes_count_as_received_only_while_a_replica_has_them_and_none_is_prom
     servers.run("follow 1 2");
     // The second call reaches the new primary.
     for _ in 0..2 {
-        assert!(matches!(writer.standby().await, Err(StoreError::Unavailable(_))));
+        assert_matches!(writer.standby().await, Err(StoreError::Unavailable(_)));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Guards, changes and their limits.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 
 use super::{Client, bytes, delete, noise, put};
@@ -161,7 +163,7 @@ pub(crate) async fn a_batch_that_changes_its_guard_applies_once(driver: &dyn Dri
             guards: vec![(bytes("session"), old.map(bytes))],
             ..client.batch(vec![put("session", Expect::Any { rank: 0 }, 0, new)])
         };
-        assert!(matches!(client.store.apply(&batch).await, Ok(Applied::Yes(_))));
+        assert_matches!(client.store.apply(&batch).await, Ok(Applied::Yes(_)));
         let refused =
             Applied::Refused { server: client.server.clone(), guards: vec![Some(bytes(new))] };
         assert_eq!(client.store.apply(&batch).await, Ok(refused));
@@ -197,7 +199,7 @@ pub(crate) async fn the_largest_values_are_stored_and_guarded(driver: &dyn Drive
     }
     let guards = vec![(bytes("rules"), client.row("rules").await.map(|row| row.value))];
     let batch = Batch { guards, ..client.batch(vec![put("a", Expect::Absent, 0, "value")]) };
-    assert!(matches!(client.store.apply(&batch).await.unwrap(), Applied::Yes(_)));
+    assert_matches!(client.store.apply(&batch).await.unwrap(), Applied::Yes(_));
 }
 
 pub(crate) async fn a_full_batch_is_stored_and_read(driver: &dyn Driver) {

@@ -1,5 +1,7 @@
 //! What each outcome means for the key and for the requests that joined.
 
+use std::assert_matches;
+
 use oncegate_core::domain::{Cause, Intent, Record};
 use oncegate_ledger::{BoxFuture, End, EndError, Ended, Gate, Held, Hold, Operator};
 
@@ -18,8 +20,8 @@ async fn joined_by_one(
 async fn a_released_answer_is_shared_with_joined_requests_and_the_next_one_runs() {
     let world = World::new();
     let (first, second) = joined_by_one(&world, |number| answered(number, 429)).await;
-    assert!(matches!(first, Verdict::NotStored { disposition: Disposition::Release, live: 1, .. }));
-    assert!(matches!(&second, Verdict::Shared { .. }));
+    assert_matches!(first, Verdict::NotStored { disposition: Disposition::Release, live: 1, .. });
+    assert_matches!(&second, Verdict::Shared { .. });
     assert_eq!(answer_of(&second), 1);
     assert_eq!(answer_of(&world.request("a").await), 2);
 }
@@ -28,7 +30,7 @@ async fn a_released_answer_is_shared_with_joined_requests_and_the_next_one_runs(
 async fn an_ambiguous_answer_is_shared_with_joined_requests_and_the_key_is_unknown() {
     let world = World::new();
     let (first, second) = joined_by_one(&world, |number| answered(number, 504)).await;
-    assert!(matches!(first, Verdict::NotStored { disposition: Disposition::Unknown, .. }));
+    assert_matches!(first, Verdict::NotStored { disposition: Disposition::Unknown, .. });
     assert_eq!(answer_of(&second), 1);
     assert_eq!(refusal_of(&world.request("a").await), Refusal::OutcomeUnknown);
     assert_eq!(world.executions(), 1);
@@ -43,7 +45,7 @@ async fn a_key_in_use_is_unknown_until_an_attempt_gets_the_real_answer() {
     }
     let mut world = World::new();
     let (first, second) = joined_by_one(&world, in_use).await;
-    assert!(matches!(first, Verdict::NotStored { disposition: Disposition::Unknown, .. }));
+    assert_matches!(first, Verdict::NotStored { disposition: Disposition::Unknown, .. });
     assert_eq!((answer_of(&first), answer_of(&second)), (1, 1));
     assert_eq!(refusal_of(&world.request("a").await), Refusal::OutcomeUnknown);
     let entry = world.ledger.show(world.call("k", "a").key).await.unwrap().unwrap();

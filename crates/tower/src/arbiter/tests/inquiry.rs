@@ -1,6 +1,6 @@
 //! Retries of an unknown key while the upstream can be asked about it.
 
-use std::sync::Mutex;
+use std::{assert_matches, sync::Mutex};
 
 use oncegate_ledger::{BoxFuture, Operator};
 
@@ -152,7 +152,7 @@ async fn a_retry_is_told_to_come_back_only_if_the_api_can_be_asked_about_its_key
 async fn nobody_asks_about_a_key_that_is_not_stored() {
     let (world, upstream) = lost(WORK, Some("7")).await;
     let lost = world.request_ending("b", |_| Execution::Interrupted).await;
-    assert!(matches!(refusal_of(&lost), Refusal::KeyReused(..)));
+    assert_matches!(refusal_of(&lost), Refusal::KeyReused(..));
 
     let other = World::new();
     other.request_ending("a", |_| Execution::Interrupted).await;

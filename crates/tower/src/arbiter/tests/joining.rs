@@ -1,5 +1,7 @@
 //! Equal requests that come at the same time or later.
 
+use std::assert_matches;
+
 use oncegate_core::domain::Part;
 use oncegate_ledger::KeyState;
 use tokio::{
@@ -30,7 +32,7 @@ async fn a_retry_gets_the_stored_answer() {
     let world = World::new();
     world.request("a").await;
     let retry = world.request("a").await;
-    assert!(matches!(retry, Verdict::Replay { joined: false, .. }));
+    assert_matches!(retry, Verdict::Replay { joined: false, .. });
     assert_eq!(answer_of(&retry), 1);
     assert_eq!(world.executions(), 1);
 }

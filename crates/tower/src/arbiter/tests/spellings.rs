@@ -1,5 +1,7 @@
 //! Two spellings of one request run once together, and the alias ends as its key does.
 
+use std::assert_matches;
+
 use oncegate_core::domain::Annex;
 use oncegate_ledger::{Ledger, Operator};
 
@@ -140,7 +142,7 @@ async fn an_alias_refuses_a_different_request_only_until_its_key_expires() {
     world.policy.takeover = Takeover::UpTo(2);
     send(&world, odd(&world), broken).await;
     let different = || send(&world, world.call("plain", "b"), paid);
-    assert!(matches!(refusal_of(&different().await), Refusal::KeyReused(..)));
+    assert_matches!(refusal_of(&different().await), Refusal::KeyReused(..));
 
     sleep(Duration::from_mins(61)).await;
 

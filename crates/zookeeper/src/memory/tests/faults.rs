@@ -1,6 +1,6 @@
 //! Each fault must do to a client what it does with real servers.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use zookeeper_client::{CreateMode, Error, SessionState};
@@ -41,7 +41,7 @@ async fn pings_keep_a_session_and_silence_ends_it_after_its_timeout() {
     deleted.await;
     assert!((TIMEOUT..TIMEOUT + 2 * TICK).contains(&cut_at.elapsed()), "{:?}", cut_at.elapsed());
     servers.heal(cut);
-    assert!(matches!(resume(&*wire, leader).await, Err(DialError::Server(Error::SessionExpired))));
+    assert_matches!(resume(&*wire, leader).await, Err(DialError::Server(Error::SessionExpired)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -59,6 +59,8 @@ impl<'a> Merged<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::session::request_error::ServerError;
 
@@ -84,7 +86,7 @@ mod tests {
         for (sent, own) in [(0, 0), (1, 1), (2, 3), (3, 4), (4, 5)] {
             let refusal = RequestError::Refused { index: sent, error: ServerError::BadVersion };
             let reply = Merged::new(&steps).spread(Err(refusal));
-            assert!(matches!(reply, Err(RequestError::Refused { index, .. }) if index == own));
+            assert_matches!(reply, Err(RequestError::Refused { index, .. }) if index == own);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Responses leave ZooKeeper for the record store while requests look for them.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_ledger::{
     Begun, Candidates, LedgerError, Side,
@@ -88,7 +88,7 @@ async fn answers_that_left_are_replayed_without_a_session() {
         let (side, begun) = ledger.begin_either(ids).await.unwrap();
         assert_eq!((side, &completed(begun).response), (expected, &answer("receipt")));
     }
-    assert!(matches!(begin(ledger, other(1)).await, Begun::FingerprintMismatch(..)));
+    assert_matches!(begin(ledger, other(1)).await, Begun::FingerprintMismatch(..));
     let new_key = ledger.begin(request(2)).await;
     assert!(matches!(new_key, Err(LedgerError::Unavailable { .. })), "{new_key:?}");
 }

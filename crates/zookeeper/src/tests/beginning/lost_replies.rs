@@ -1,6 +1,6 @@
 //! The transaction that begins a new key is lost, refused, or gets no reply.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use oncegate_ledger::{
     Begun, Ledger, LedgerError, Operator as _,
@@ -58,7 +58,7 @@ async fn a_new_key_runs_once_although_its_transaction_or_the_reply_is_lost() {
         assert_eq!(trap.caught(), 1);
         let shown = other.show(request(1).key).await.unwrap().expect("the key is stored");
         assert_eq!((hold.attempt(), hold.token()), (1, shown.token));
-        assert!(matches!(other.begin(request(1)).await, Ok(Begun::InProgress)));
+        assert_matches!(other.begin(request(1)).await, Ok(Begun::InProgress));
         hold.commit(answer("paid")).await.unwrap();
         assert_eq!(completed(other.begin(request(1)).await.unwrap()).response, answer("paid"));
     }

@@ -1,5 +1,7 @@
 //! What can lose a write, and what keeps one from being stored.
 
+use std::assert_matches;
+
 use oncegate_core::domain::Clock;
 use oncegate_ledger::postgres::servers::{Finally, control, until};
 
@@ -33,7 +35,7 @@ async fn a_commit_is_busy_while_it_waits_for_a_standby_and_a_lost_reply_if_that_
         database.until(&format!("SELECT count(*) = 1 {waiting}")).await;
         let guards = vec![(bytes("a"), Some(bytes("value")))];
         let batch = Batch { guards, ..reader.batch(vec![Change::read(bytes("a"))]) };
-        assert!(matches!(reader.store.apply(&batch).await, Ok(Applied::Refused { .. })));
+        assert_matches!(reader.store.apply(&batch).await, Ok(Applied::Refused { .. }));
         database.sql(&format!("SELECT pg_cancel_backend(pid) {waiting}"));
     };
     tokio::join!(write, cancel);

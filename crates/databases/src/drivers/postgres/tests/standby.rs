@@ -1,6 +1,6 @@
 //! Whether the standby has a write, and what happens after its promotion.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use oncegate_ledger::{
     Severity,
@@ -33,7 +33,7 @@ async fn a_standby_is_asked_itself_unless_the_role_sees_its_position() {
     let (mut listed, mut blind) = (Writer::new(&database).await, Writer::new(&only_primary).await);
     listed.assert_behind("no standby has received").await;
     let found = blind.standby().await;
-    assert!(matches!(&found, Ok(Standby::Unknown(why)) if why.contains("pg_read_all_stats")));
+    assert_matches!(&found, Ok(Standby::Unknown(why)) if why.contains("pg_read_all_stats"));
     let names_grant = async |driver: &dyn Driver| {
         let findings = driver.examine().await;
         findings.iter().any(|it| it.severity == Severity::Warn && it.detail.contains("pg_read_all"))

@@ -6,6 +6,7 @@ mod sizes;
 mod unsent;
 
 use std::{
+    assert_matches,
     collections::HashSet,
     sync::{Arc, Mutex},
     time::Duration,
@@ -299,7 +300,7 @@ async fn steps_with_the_same_failed_check_are_refused_together() {
     let stale = ["a", "b", "c"].map(|key| session.begin_unmoved(key));
     let other = session.begin("d");
     for step in stale {
-        assert!(matches!(error_of(step).await, RequestError::Refused { index: 0, .. }));
+        assert_matches!(error_of(step).await, RequestError::Refused { index: 0, .. });
     }
     assert_eq!(session.servers.started.elapsed(), ROUND_TRIP);
     assert_applied(other, ["/d", "/d/record"]).await;
@@ -311,7 +312,7 @@ async fn a_lost_reply_puts_every_step_in_doubt_and_none_is_sent_again() {
     let session = Session::new();
     session.next(Fate::ReplyLost);
     for step in ["a", "b"].map(|key| session.begin(key)) {
-        assert!(matches!(error_of(step).await, RequestError::InDoubt(_)));
+        assert_matches!(error_of(step).await, RequestError::InDoubt(_));
     }
     assert_applied(session.begin("c"), ["/c", "/c/record"]).await;
     assert_eq!(session.sent(), ["0ns: a b", "10ms: c"]);
@@ -324,7 +325,7 @@ async fn steps_that_are_together_too_large_for_the_servers_are_lost_only_once() 
     let keys = ["a", "b", "c"];
     let begin = |key| session.begin_with(key, 50 * 1024);
     for step in keys.map(begin) {
-        assert!(matches!(error_of(step).await, RequestError::InDoubt(_)));
+        assert_matches!(error_of(step).await, RequestError::InDoubt(_));
     }
     for step in keys.map(begin) {
         step.await.unwrap().unwrap();
@@ -337,11 +338,11 @@ async fn steps_in_doubt_are_not_sent_again_when_another_one_is_refused_late() {
     let session = Session::with_taken(&["hot"]);
     session.next(Fate::ReplyAfter(2 * REQUEST_TIMEOUT));
     for step in ["a", "hot"].map(|key| session.begin(key)) {
-        assert!(matches!(error_of(step).await, RequestError::InDoubt(_)));
+        assert_matches!(error_of(step).await, RequestError::InDoubt(_));
     }
     assert_eq!(session.servers.started.elapsed(), REQUEST_TIMEOUT);
     // An end would wait for as long as the session lasts.
-    assert!(matches!(error_of(session.begin("b")).await, RequestError::NotSent(_)));
+    assert_matches!(error_of(session.begin("b")).await, RequestError::NotSent(_));
     assert_applied(session.begin("c"), ["/c", "/c/record"]).await;
     assert_eq!(session.sent(), ["0ns: a hot", "6s: c"]);
 }
@@ -353,7 +354,7 @@ async fn an_end_waits_for_as_long_as_the_session_lasts() {
     let first = session.end("first");
     sleep(Duration::from_millis(1)).await;
     let second = session.end("second");
-    assert!(matches!(error_of(first).await, RequestError::InDoubt(_)));
+    assert_matches!(error_of(first).await, RequestError::InDoubt(_));
     assert_applied(second, ["/second/lock", "/second/record"]).await;
     assert_eq!(session.sent(), ["0ns: first", "9s: second"]);
 }
@@ -366,7 +367,7 @@ async fn once_the_session_is_lost_no_waiting_step_is_sent() {
     let second = session.end("second");
     sleep(Duration::from_millis(1)).await;
     session.lost.cancel();
-    assert!(matches!(error_of(second).await, RequestError::NotSent(_)));
+    assert_matches!(error_of(second).await, RequestError::NotSent(_));
     assert_eq!(session.servers.started.elapsed(), Duration::from_millis(2));
     // The reply still counts.
     assert_applied(first, ["/first/lock", "/first/record"]).await;
@@ -389,6 +390,6 @@ async fn a_step_whose_caller_is_gone_is_not_sent_and_harms_no_other() {
 async fn a_defect_in_one_transaction_does_not_stop_the_next() {
     let session = Session::new();
     session.next(Fate::Panic);
-    assert!(matches!(error_of(session.begin("a")).await, RequestError::InDoubt(_)));
+    assert_matches!(error_of(session.begin("a")).await, RequestError::InDoubt(_));
     assert_applied(session.begin("b"), ["/b", "/b/record"]).await;
 }

@@ -1,5 +1,7 @@
 //! A refusal tells each step which of its own operations has failed.
 
+use std::assert_matches;
+
 use super::{Op, Operation, RequestError, Session, error_of};
 
 /// A new key and a takeover check the key rules at different places, and recognize a change by the index.
@@ -12,7 +14,7 @@ async fn steps_that_have_a_failed_check_at_different_places_each_get_their_own_i
     let checks_first = session.begin_unmoved("a");
     let checks_last = session.apply(Operation::MultiBegin, vec![record, check]);
 
-    assert!(matches!(error_of(checks_first).await, RequestError::Refused { index: 0, .. }));
-    assert!(matches!(error_of(checks_last).await, RequestError::Refused { index: 1, .. }));
+    assert_matches!(error_of(checks_first).await, RequestError::Refused { index: 0, .. });
+    assert_matches!(error_of(checks_last).await, RequestError::Refused { index: 1, .. });
     assert_eq!(session.sent().len(), 1, "they share a transaction");
 }
