@@ -131,8 +131,7 @@ test("decisions about many keys do not wait for each other", async () => {
   const orders = Array.from({ length: 8 }, (_, number) => `order-${number}`);
   await Promise.all(orders.map((order) => gateway.cut(order)));
   const page = await open(gateway);
-  let go;
-  const enough = new Promise((resolve) => (go = resolve));
+  const { promise: enough, resolve: go } = Promise.withResolvers();
   let waiting = 0;
   await page.route("**/release", async (route) => {
     waiting += 1;
@@ -370,8 +369,7 @@ test("the demo with traffic fills the page", async () => {
 
 test("one slow response does not freeze the list", async () => {
   const { gateway } = await start();
-  let hold;
-  const asked = new Promise((resolve) => (hold = resolve));
+  const { promise: asked, resolve: hold } = Promise.withResolvers();
   const prepare = async (blank) => {
     await blank.clock.install();
     await blank.route(/state=unknown/, hold, { times: 1 });

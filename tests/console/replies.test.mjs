@@ -112,8 +112,8 @@ test("a key about which the API was still being asked at Stop is not released af
   const { upstream, gateway } = await withUnknown(orders(2), { routes: undefined, probe: PROBE });
   const page = await open(gateway);
   await page.getByText("The API doesn't know this key").nth(1).waitFor();
-  let go = () => {};
-  const stopped = new Promise((resolve) => (go = () => resolve(null)));
+  /** @type {PromiseWithResolvers<void>} */
+  const { promise: stopped, resolve: go } = Promise.withResolvers();
   await page.route("**/ask", (/** @type {Route} */ route) => stopped.then(() => route.continue()));
   await prepareBulkRelease(page);
   await page.getByRole("button", { name: "Release 2 keys" }).click();

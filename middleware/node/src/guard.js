@@ -35,9 +35,7 @@ let hasWarned = false;
 
 /** @param {ServerResponse} response */
 function contextOf(response) {
-  const own = contexts.get(response) ?? { response };
-  contexts.set(response, own);
-  return own;
+  return contexts.getOrInsertComputed(response, () => ({ response }));
 }
 
 /**
@@ -81,8 +79,7 @@ const guardedQuery = (client, query, args) => {
     }
     if (job && writes) job.admitted = true;
   };
-  const order = delayed.get(client) ?? new Lock();
-  delayed.set(client, order);
+  const order = delayed.getOrInsertComputed(client, () => new Lock());
   if (!isStream) return callQuery(args, (config, values) => order.run(() => admit().then(() => query(config, values))));
 
   // A cursor or a stream is its own result. `pg` passes it the error that its `submit` returns.
