@@ -7,6 +7,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 trap 'rm -rf -- "$work"' EXIT
 
 tests/servers/install.sh python
-fetch ruff-0.14.0 pip ruff==0.14.0
-"$tools/ruff-0.14.0/bin/ruff" check --no-cache
-"$tools/ruff-0.14.0/bin/ruff" format --no-cache --check
+fetch ruff-0.17.9 pip ruff==0.17.9
+"$tools/ruff-0.17.9/bin/ruff" check --no-cache
+"$tools/ruff-0.17.9/bin/ruff" format --no-cache --check
