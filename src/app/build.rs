@@ -166,7 +166,7 @@ pub(crate) fn gateway(
     upstreams: &[Arc<Upstream>],
     disputes: &Disputes,
 ) -> Gateway {
-    let bases = config.key_rule_set().bases();
+    let rule_names = config.key_rule_set().rule_names();
     let bypassed = config.bypassed(|_| usize::MAX);
     let routes = config.routes.iter().zip(bypassed).enumerate().map(|(index, (route, keyed))| {
         let (matching, upstream) = (route.matching.clone(), &upstreams[route.upstream]);
@@ -181,7 +181,8 @@ pub(crate) fn gateway(
                 }
             }
             Some(settings) => {
-                let settings = Protection { rule_names: bases[index].clone(), ..settings.clone() };
+                let settings =
+                    Protection { rule_names: rule_names[index].clone(), ..settings.clone() };
                 Route::protecting(matching, upstream, shared.clone(), settings)
             }
         };

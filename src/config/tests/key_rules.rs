@@ -142,7 +142,7 @@ fn accepts(stored: &mut Vec<u8>, fields: &str, day: u64) -> bool {
 
 fn active(stored: &[u8], fields: &str) -> Option<Side> {
     let rules = scoped(fields);
-    rules.generation(stored)?.active(rules.bases()[0].as_deref())
+    rules.generation(stored)?.active(rules.rule_names()[0].as_deref())
 }
 
 fn switched(mut stored: Vec<u8>, fields: &str) -> Vec<u8> {
@@ -189,7 +189,7 @@ fn the_previous_value_stays_until_its_last_key_has_expired() {
     assert_eq!(first_day(stored.clone()), Some(9));
 
     let (rules, later) = (scoped(BOTH), Timestamp::from_millis(0).after(Duration::from_hours(72)));
-    let rule_names = rules.bases().remove(0).unwrap();
+    let rule_names = rules.rule_names().remove(0).unwrap();
     let retried = rules.prolong(&stored, &rule_names, later).unwrap();
     assert_eq!(rules.prolong(&retried, &rule_names, later), None);
     assert_eq!(first_day(retried), Some(12));

@@ -123,7 +123,7 @@ fn unknown_keys_from_after_a_switch_do_not_move_its_date() {
 fn an_old_key_that_is_sent_again_still_counts_as_an_old_one() {
     let (mut stored, gateway) = (after(&[&[OLD], &[BOTH]]), pay(&[BOTH]));
     let both = route("pay", &[BOTH]);
-    let rule_names = model(&[&both, REST]).key_rule_set().bases().remove(0).unwrap();
+    let rule_names = model(&[&both, REST]).key_rule_set().rule_names().remove(0).unwrap();
     run(&mut stored, &gateway, open_key(), 5);
     stored = gateway.prolong(&stored, &rule_names, on(5)).unwrap();
 

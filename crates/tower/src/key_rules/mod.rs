@@ -1,5 +1,6 @@
 //! What decides which key a request has. Gateways that share a ledger must agree on it.
 
+mod active_ids;
 mod added;
 pub mod census;
 mod disputed;
@@ -30,12 +31,13 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use self::{
+    active_ids::ActiveIds,
     added::Addition,
     census::{Census, UnknownKeys},
     index::MatchIndex,
     retentions::Retentions,
     route::{Keys, RouteRules, names},
-    switch::{ActiveIds, Switch},
+    switch::Switch,
 };
 use crate::{idempotency::Protection, routing::Matcher};
 

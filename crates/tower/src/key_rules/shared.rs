@@ -10,8 +10,8 @@ use oncegate_ledger::{Conflict, Finding, Generation, KeyRules, MAX_RULES_BYTES, 
 use parking_lot::Mutex;
 
 use super::{
-    KeyRuleSet, RouteConflict, added::Delays, census::UnknownKeys, disputed::disputes_at,
-    short_digest, switch::ActiveIds,
+    KeyRuleSet, RouteConflict, active_ids::ActiveIds, added::Delays, census::UnknownKeys,
+    disputed::disputes_at, short_digest,
 };
 use crate::routing::Disputes;
 

@@ -5,7 +5,7 @@
 //! *switch* then replaces the values, and remembers the inactive ones while they can have keys.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
 };
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     KeyRuleSet, ROLLING_RESTART,
+    active_ids::ActiveIds,
     order::{MOVES_TO, before_move},
     route::Keys,
     short_digest,
@@ -31,21 +32,11 @@ pub(super) const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Switch {
     pub(super) active: String,
-    inactive: String,
+    pub(super) inactive: String,
     /// The time of the switch, or a later one at which a key under an inactive id may have been open.
     pub(super) since: Timestamp,
     /// How long keys are stored at most. `None` if some wait for an operator's decision.
     kept: Option<Duration>,
-}
-
-/// The stored rules, indexed for requests.
-#[derive(Debug, Default)]
-pub(super) struct ActiveIds {
-    active: HashSet<String>,
-    /// Under both of their names.
-    switches: HashMap<String, Vec<Switch>>,
-    /// Whether no switch has ever begun, so that a request with one id needs no check.
-    is_untouched: bool,
 }
 
 // === impl Switch ===
@@ -56,7 +47,7 @@ impl Switch {
         self.kept.map(|kept| self.since.after(kept + ROLLING_RESTART))
     }
 
-    fn is_known_to(&self, rule_names: &RuleNames) -> bool {
+    pub(super) fn is_known_to(&self, rule_names: &RuleNames) -> bool {
         [&self.active, &self.inactive]
             .into_iter()
             .all(|name| names(rule_names).any(|own| own == name))
@@ -67,57 +58,8 @@ impl Switch {
     }
 }
 
-fn names(rule_names: &RuleNames) -> impl Iterator<Item = &String> {
+pub(super) fn names(rule_names: &RuleNames) -> impl Iterator<Item = &String> {
     [&rule_names.current].into_iter().chain(&rule_names.previous)
-}
-
-// === impl ActiveIds ===
-
-impl ActiveIds {
-    /// Refuses all requests if the text is unreadable.
-    pub(super) fn read(stored: &[u8]) -> Self {
-        let unknown = |_| Self { is_untouched: stored.is_empty(), ..Self::default() };
-        KeyRuleSet::parse(stored).map_or_else(unknown, |stored| Self::of(&stored))
-    }
-
-    fn of(stored: &KeyRuleSet) -> Self {
-        let mut switches: HashMap<_, Vec<_>> = HashMap::new();
-        for switch in stored.switches.iter().flatten() {
-            for name in [&switch.active, &switch.inactive] {
-                switches.entry(name.clone()).or_default().push(switch.clone());
-            }
-        }
-        let active = stored.all_keys().map(|keys| keys.rule_name(&stored.sample)).collect();
-        Self { active, switches, is_untouched: stored.switches.is_none() }
-    }
-
-    fn switches_of<'a>(&'a self, rule_names: &'a RuleNames) -> impl Iterator<Item = &'a Switch> {
-        names(rule_names).filter_map(|name| self.switches.get(name)).flatten()
-    }
-
-    fn side(&self, rule_names: &RuleNames) -> Option<Side> {
-        if self.active.contains(&rule_names.current) {
-            return Some(Side::Current);
-        }
-        self.active.contains(before_move(rule_names.previous.as_ref()?)).then_some(Side::Previous)
-    }
-}
-
-impl Generation for ActiveIds {
-    fn active(&self, rule_names: Option<&RuleNames>) -> Option<Side> {
-        if self.is_untouched && rule_names.is_none_or(|rule_names| rule_names.previous.is_none()) {
-            return Some(Side::Current);
-        }
-        let rule_names = rule_names?;
-        self.side(rule_names)
-            .filter(|_| self.switches_of(rule_names).all(|switch| switch.is_known_to(rule_names)))
-    }
-
-    fn has_inactive(&self, rule_names: &RuleNames) -> bool {
-        // `keys rebind` can make the previous ids active, although the others can have keys.
-        self.switches_of(rule_names).next().is_some()
-            || self.side(rule_names) == Some(Side::Previous)
-    }
 }
 
 // === impl Keys ===
@@ -136,11 +78,11 @@ impl Keys {
 
 impl KeyRuleSet {
     /// What the requests of each route tell the ledger about their ids.
-    pub fn bases(&self) -> Vec<Option<Arc<RuleNames>>> {
+    pub fn rule_names(&self) -> Vec<Option<Arc<RuleNames>>> {
         let name = |rules: &Self, at: usize| {
             Some(rules.routes[at].keys.as_ref()?.rule_name(&rules.sample))
         };
-        let bases = self.routes.iter().enumerate().map(|(at, route)| {
+        let all = self.routes.iter().enumerate().map(|(at, route)| {
             let current = name(self, at)?;
             let previous = self.previous.as_ref().and_then(|rules| {
                 let moves =
@@ -151,7 +93,7 @@ impl KeyRuleSet {
             let previous = previous.filter(|previous| *previous != current);
             Some(Arc::new(RuleNames { route: route.name.clone(), current, previous }))
         });
-        bases.collect()
+        all.collect()
     }
 
     /// Whether the file has `previous_scope` or `previous_key_secret`.
@@ -169,7 +111,7 @@ impl KeyRuleSet {
         match self.previous.as_deref() {
             Some(previous) if previous.sample == self.sample => {
                 let ids = ActiveIds::of(stored);
-                for (at, rule_names) in self.bases().into_iter().enumerate() {
+                for (at, rule_names) in self.rule_names().into_iter().enumerate() {
                     if rule_names
                         .is_some_and(|rule_names| ids.side(&rule_names) == Some(Side::Previous))
                     {
@@ -208,7 +150,7 @@ impl KeyRuleSet {
             return of_webhooks;
         }
         let ids = ActiveIds::of(stored);
-        let conflicts = self.bases().into_iter().flatten().filter_map(|rule_names| {
+        let conflicts = self.rule_names().into_iter().flatten().filter_map(|rule_names| {
             let switch = ids.switches_of(&rule_names).find(|switch| !switch.is_known_to(&rule_names))?;
             let wait = self.wait_for(stored, switch);
             let text = format!(
@@ -222,7 +164,7 @@ impl KeyRuleSet {
 
     /// `client_key: ignore` renames the ids of a route, which would hide a switch under their old name.
     fn order_conflicts(&self, stored: &Self, ids: &ActiveIds) -> Vec<Conflict> {
-        let conflicts = self.bases().into_iter().enumerate().filter_map(|(at, rule_names)| {
+        let conflicts = self.rule_names().into_iter().enumerate().filter_map(|(at, rule_names)| {
             let rule_names =
                 rule_names.filter(|own| !names(own).any(|name| ids.active.contains(name)))?;
             self.routes[at].keys.as_ref().filter(|keys| keys.ignores_client_key())?;
@@ -262,7 +204,7 @@ impl KeyRuleSet {
     pub(super) fn switched_as(self, stored: &Self) -> Self {
         let ids = ActiveIds::of(stored);
         let changing: Vec<_> = self
-            .bases()
+            .rule_names()
             .into_iter()
             .flatten()
             .filter(|rule_names| rule_names.previous.is_some())
@@ -280,8 +222,8 @@ impl KeyRuleSet {
 
     /// Equal for gateways that make the same ids, and want the same ones to be active.
     pub(super) fn wish(&self) -> Vec<u8> {
-        let bases = self.bases().into_iter().flatten();
-        let pairs: BTreeSet<_> = bases
+        let all = self.rule_names().into_iter().flatten();
+        let pairs: BTreeSet<_> = all
             .filter_map(|rule_names| {
                 Some(format!("{}>{}", rule_names.previous.as_ref()?, rule_names.current))
             })
@@ -296,7 +238,7 @@ impl KeyRuleSet {
         let mut stored = Self::parse(stored).ok()?;
         let ids = ActiveIds::of(&stored);
         let wanted =
-            self.bases().into_iter().zip(&self.routes).filter_map(|(rule_names, route)| {
+            self.rule_names().into_iter().zip(&self.routes).filter_map(|(rule_names, route)| {
                 let rule_names =
                     rule_names.filter(|rule_names| ids.side(rule_names) == Some(Side::Previous))?;
                 Some((before_move(rule_names.previous.as_ref()?).to_owned(), route.keys.as_ref()?))
@@ -325,7 +267,7 @@ impl KeyRuleSet {
                 switches.push(Switch { active, inactive, since: now, kept: keys.kept });
             }
         }
-        for (rule_names, route) in self.bases().iter().zip(&self.routes) {
+        for (rule_names, route) in self.rule_names().iter().zip(&self.routes) {
             if let Some(rule_names) =
                 rule_names.as_ref().filter(|own| ids.side(own) == Some(Side::Previous))
                 && let Some(inactive) =
@@ -382,8 +324,11 @@ impl KeyRuleSet {
     pub(super) fn progress(&self, stored: &[u8], past: Timestamp) -> Vec<Finding> {
         let Ok(stored) = Self::read(stored, past) else { return Vec::new() };
         let ids = ActiveIds::of(&stored);
-        let changing =
-            self.bases().into_iter().flatten().filter(|rule_names| rule_names.previous.is_some());
+        let changing = self
+            .rule_names()
+            .into_iter()
+            .flatten()
+            .filter(|rule_names| rule_names.previous.is_some());
         let findings = changing.filter_map(|rule_names| {
             let subject = format!("key ids of `{}`", rule_names.route);
             Some(match (ids.active(Some(&rule_names))?, ids.switches_of(&rule_names).next()) {

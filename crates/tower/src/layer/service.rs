@@ -62,7 +62,7 @@ impl IdempotencyLayer {
         around: &Surroundings<'_>,
     ) -> Result<Self, Error> {
         let plan = settings.plan();
-        let rule_names = plan.key_rule_set().bases().into_iter().flatten().next();
+        let rule_names = plan.key_rule_set().rule_names().into_iter().flatten().next();
         let protection = Protection { rule_names, ..settings.protection().clone() };
         let id = plan.new_gateway_id();
         let opened = plan.open_in(&id, IfInUse::Fail, around).await;

@@ -38,7 +38,7 @@ impl Builder {
         let rules = SharedRules::of(plan.key_rule_set());
         layer.disputes = Arc::new(rules.disputes());
         layer.ledger.change_rules(Arc::new(rules)).await.map_err(|error| Error::of(&*error))?;
-        let rule_names = plan.key_rule_set().bases().into_iter().flatten().next();
+        let rule_names = plan.key_rule_set().rule_names().into_iter().flatten().next();
         let protection = Protection { rule_names, ..settings.protection().clone() };
         let shared = plan.shared(layer.arbiter.clone(), gateway.into());
         layer.layer = idempotency::ProtectLayer::new(shared, protection);
