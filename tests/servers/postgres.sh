@@ -21,6 +21,7 @@
 #   ONCEGATE_PG_PORT      server N has the port PORT+N         (22270)
 #   ONCEGATE_PG_SERVERS   1 for a server without a standby     (2)
 #   ONCEGATE_PG_SEGMENT   size of a log segment in MiB         (1)
+#   ONCEGATE_PG_PROGRAMS  folder of initdb and postgres        (Debian's newest)
 #   ONCEGATE_PG_CONFIG    additional lines for each postgresql.conf
 set -euo pipefail
 
@@ -33,6 +34,7 @@ stop_signal=INT
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 programs() {
+  [[ -z ${ONCEGATE_PG_PROGRAMS:-} ]] || { echo "$ONCEGATE_PG_PROGRAMS" && return; }
   local newest
   newest=$(find /usr/lib/postgresql -path '*/bin/postgres' 2>/dev/null | sort -V | tail -n 1)
   dirname "${newest:-/}"

@@ -4,7 +4,8 @@
 #
 #   PATH+=:$(tests/tools/conda.sh traefik)
 #
-# With --node, it installs Node.js and npm, whatever is on the PATH.
+# With --node, it installs Node.js and npm, whatever is on the PATH. So do --postgres, --redis and --valkey for
+# those servers.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -17,6 +18,9 @@ declare -A packages=(
   [kubectl]=kubernetes-client=1.34
   [helm]=kubernetes-helm=4.2
   ["--node"]=nodejs=26
+  ["--postgres"]=postgresql=18
+  ["--redis"]=redis-server=8.8
+  ["--valkey"]=valkey-server=9.1
 )
 
 if found=$(command -v -- "$1"); then
@@ -27,7 +31,11 @@ fi
 trap 'rm -rf -- "$work"' EXIT
 command -v micromamba >/dev/null || cannot_run "put ${1/--node/Node.js 26 or later with npm,} or micromamba on the PATH"
 name=${packages[$1]/=/-}
-create() { micromamba create --quiet --yes --prefix ./root --override-channels --channel conda-forge "$1"; }
+# Programs contain the path of their folder, which `fetch` renames.
+create() {
+  micromamba create --quiet --yes --prefix ./root --relocate-prefix "$tools/$name/root" \
+    --override-channels --channel conda-forge "$1"
+}
 if [[ $1 == --node ]]; then
   # This folder comes first on the PATH, so it must not have the package's other programs, such as openssl.
   create_node() { create "$1" && mkdir bin && ln -s ../root/bin/{node,npm} bin; }
