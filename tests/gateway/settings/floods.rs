@@ -63,6 +63,10 @@ async fn a_reload_of_too_many_values_is_refused() {
             "over 1000000 lines and values",
         ),
         (config.clone().top(&tracing), "25000 entries, and the limit is 10000"),
+        (
+            config.clone().admin(&format!("operators: {{ {headers} }}")),
+            "admin.operators: has 25000 entries",
+        ),
         (Config { rules: format!("scope: [{scope}]"), ..config.clone() }, "has over 100 parts"),
     ] {
         home.write(&changed);

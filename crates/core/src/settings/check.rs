@@ -20,7 +20,8 @@ use super::{
 /// Who writes `methods: all` or `scope: off` doesn't mean a method or a header of that name.
 const SWITCHES: [&str; 9] = ["all", "any", "none", "true", "false", "yes", "no", "on", "off"];
 
-/// Of a section whose names the user chooses. A `HeaderMap` panics above about 24,000 names.
+/// Of a section whose names the user chooses. Each name is found by a linear search, and a `HeaderMap` panics above
+/// about 24,000 names.
 const MAX_PAIRS: usize = 10_000;
 
 #[derive(Clone, Copy)]
@@ -69,6 +70,12 @@ impl Checker<'_> {
             (Kind::Mapping(entries), Shape::Section(fields)) => {
                 self.section(entries, span, path, fields);
             }
+            (Kind::Mapping(entries), Shape::Named(_) | Shape::Map(..))
+                if entries.len() > MAX_PAIRS =>
+            {
+                let wrong = format!("has {} entries, and the limit is {MAX_PAIRS}", entries.len());
+                self.reject(node, At { span, path }, &wrong, "write fewer");
+            }
             (Kind::Mapping(entries), Shape::Named(fields)) => {
                 if entries.is_empty() {
                     self.diagnostics.error(span, path, "is empty", "name at least one");
@@ -77,10 +84,6 @@ impl Checker<'_> {
             }
             (Kind::Mapping(entries), Shape::Statuses(words)) => {
                 self.named(entries, path, &Shape::OneOf(words));
-            }
-            (Kind::Mapping(entries), Shape::Map(..)) if entries.len() > MAX_PAIRS => {
-                let wrong = format!("has {} entries, and the limit is {MAX_PAIRS}", entries.len());
-                self.reject(node, At { span, path }, &wrong, "write fewer");
             }
             (Kind::Mapping(entries), Shape::Map(_, value)) => self.named(entries, path, value),
             (Kind::Sequence(items), Shape::Filled(_)) if items.is_empty() => {
