@@ -1,14 +1,29 @@
 //! Tells each request under which of its two ids a new key is stored.
 
-use std::collections::{HashMap, HashSet};
-
-use oncegate_ledger::{Generation, RuleNames, Side};
-
-use super::{
-    KeyRuleSet,
-    order::before_move,
-    switch::{Switch, names},
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
 };
+
+use oncegate_core::domain::Timestamp;
+use oncegate_ledger::{Generation, RuleNames, Side};
+use serde::{Deserialize, Serialize};
+
+use super::{KeyRuleSet, ROLLING_RESTART, order::before_move};
+
+/// Keys can exist under two ids. Each is named by [`Keys::rule_name`](super::route::Keys::rule_name).
+///
+/// The list can have a switch twice. Attempts move the time of its first entry, and the census that of its
+/// second. The later one ends the wait.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Switch {
+    pub(super) active: String,
+    pub(super) inactive: String,
+    /// The time of the switch, or a later one at which a key under an inactive id may have been open.
+    pub(super) since: Timestamp,
+    /// How long keys are stored at most. `None` if some wait for an operator's decision.
+    pub(super) kept: Option<Duration>,
+}
 
 /// The stored rules, indexed for requests.
 #[derive(Debug, Default)]
@@ -18,6 +33,29 @@ pub(super) struct ActiveIds {
     pub(super) switches: HashMap<String, Vec<Switch>>,
     /// Whether no switch has ever begun, so that a request with one id needs no check.
     is_untouched: bool,
+}
+
+// === impl Switch ===
+
+impl Switch {
+    /// When the last key under an inactive id has expired.
+    pub(super) fn ends_at(&self) -> Option<Timestamp> {
+        self.kept.map(|kept| self.since.after(kept + ROLLING_RESTART))
+    }
+
+    pub(super) fn is_known_to(&self, rule_names: &RuleNames) -> bool {
+        [&self.active, &self.inactive]
+            .into_iter()
+            .all(|name| names(rule_names).any(|own| own == name))
+    }
+
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.active == other.active && self.inactive == other.inactive
+    }
+}
+
+pub(super) fn names(rule_names: &RuleNames) -> impl Iterator<Item = &String> {
+    [&rule_names.current].into_iter().chain(&rule_names.previous)
 }
 
 // === impl ActiveIds ===

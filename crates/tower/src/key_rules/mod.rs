@@ -31,13 +31,12 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use self::{
-    active_ids::ActiveIds,
+    active_ids::{ActiveIds, Switch},
     added::Addition,
     census::{Census, UnknownKeys},
     index::MatchIndex,
     retentions::Retentions,
     route::{Keys, RouteRules, names},
-    switch::Switch,
 };
 use crate::{idempotency::Protection, routing::Matcher};
 

@@ -14,10 +14,11 @@ use oncegate_ledger::{ConflictKind, Inventory, KeyRules, backend::Backend};
 
 use super::{
     KeyRuleSet, ROLLING_RESTART,
+    active_ids::Switch,
     census::{self, UnknownKeys},
     retentions::Longest,
     route::RouteRules,
-    switch::{PROLONG_INTERVAL, Switch},
+    switch::PROLONG_INTERVAL,
 };
 
 const FORGET: &str = "run `oncegate keys rebind --forget-previous`";

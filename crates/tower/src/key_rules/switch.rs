@@ -12,55 +12,17 @@ use std::{
 
 use oncegate_core::domain::Timestamp;
 use oncegate_ledger::{Conflict, ConflictKind, Finding, Generation, KeyRules, RuleNames, Side};
-use serde::{Deserialize, Serialize};
 
 use super::{
-    KeyRuleSet, ROLLING_RESTART,
-    active_ids::ActiveIds,
+    KeyRuleSet,
+    active_ids::{ActiveIds, Switch, names},
     order::{MOVES_TO, before_move},
     route::Keys,
     short_digest,
 };
 
-/// Attempts under inactive ids are noted at most this often. [`ROLLING_RESTART`] covers the rest.
+/// Attempts under inactive ids are noted at most this often. [`ROLLING_RESTART`](super::ROLLING_RESTART) covers the rest.
 pub(super) const PROLONG_INTERVAL: Duration = Duration::from_hours(1);
-
-/// Keys can exist under two ids. Each is named by [`Keys::rule_name`].
-///
-/// The list can have a switch twice. Attempts move the time of its first entry, and the census that of its
-/// second. The later one ends the wait.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Switch {
-    pub(super) active: String,
-    pub(super) inactive: String,
-    /// The time of the switch, or a later one at which a key under an inactive id may have been open.
-    pub(super) since: Timestamp,
-    /// How long keys are stored at most. `None` if some wait for an operator's decision.
-    kept: Option<Duration>,
-}
-
-// === impl Switch ===
-
-impl Switch {
-    /// When the last key under an inactive id has expired.
-    pub(super) fn ends_at(&self) -> Option<Timestamp> {
-        self.kept.map(|kept| self.since.after(kept + ROLLING_RESTART))
-    }
-
-    pub(super) fn is_known_to(&self, rule_names: &RuleNames) -> bool {
-        [&self.active, &self.inactive]
-            .into_iter()
-            .all(|name| names(rule_names).any(|own| own == name))
-    }
-
-    pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.active == other.active && self.inactive == other.inactive
-    }
-}
-
-pub(super) fn names(rule_names: &RuleNames) -> impl Iterator<Item = &String> {
-    [&rule_names.current].into_iter().chain(&rule_names.previous)
-}
 
 // === impl Keys ===
 
