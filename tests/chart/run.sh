@@ -64,10 +64,11 @@ ok "the schema contains the gateway's schema"
 ok "yamllint finds nothing"
 
 # Leaves out the alert rules, the dashboard and the pod's copy of the configuration. validate.py compares them.
+# It also leaves out empty lines, which depend on the version of Helm.
 shortened() {
   awk '/^---$/ { skip = 0; head = $0 ORS; next }
     /^# Source: .*(prometheusrule|dashboard)\.yaml/ { skip = 1 }
-    /^ *oncegate\/config: / { next }
+    /^ *oncegate\/config: / || /^$/ { next }
     !skip { printf "%s%s\n", head, $0; head = "" }' "$1"
 }
 
