@@ -5,7 +5,11 @@
 
 use std::{collections::BTreeMap, fmt, ops::Index};
 
-use super::{MAX_DEPTH, lexer::Lexer, pointer::array_index};
+use super::{
+    MAX_DEPTH,
+    lexer::Lexer,
+    pointer::{array_index, member_name},
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Json {
@@ -79,7 +83,7 @@ impl Json {
         steps.next().filter(|before| before.is_empty())?;
         steps.try_fold(self, |json, step| match json.as_array() {
             Some(items) => items.get(array_index(step)?),
-            None => json.get(&step.replace("~1", "/").replace("~0", "~")),
+            None => json.get(&member_name(step)),
         })
     }
 
