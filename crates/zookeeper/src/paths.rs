@@ -73,7 +73,7 @@ impl Layout {
 
     /// Says whether completed records have left ZooKeeper.
     pub(super) fn moved(&self) -> String {
-        format!("{}/moved", self.root)
+        below(&self.root, "moved")
     }
 
     /// Exists only within the transaction that announces an erasure.
@@ -118,7 +118,7 @@ impl KeyPaths {
     /// The path of a lock node, to which the server appends the sequence number. Curator names its
     /// protected locks in the same way, so both queue for the same lock.
     pub(super) fn lock_prefix(&self, attempt: AttemptId) -> String {
-        below(&self.node, prefix(attempt))
+        below(&self.node, shown_prefix(attempt))
     }
 
     pub(super) fn child(&self, name: &str) -> String {
@@ -137,7 +137,11 @@ fn below(parent: &str, name: impl fmt::Display) -> String {
 
 /// The name of an attempt's lock node, without the sequence number.
 pub(super) fn prefix(attempt: AttemptId) -> String {
-    format!("_c_{attempt}-lock-")
+    shown_prefix(attempt).to_string()
+}
+
+fn shown_prefix(attempt: AttemptId) -> impl fmt::Display {
+    fmt::from_fn(move |f| write!(f, "_c_{attempt}-lock-"))
 }
 
 /// Finds the lock node of this attempt among the children of a key's node.

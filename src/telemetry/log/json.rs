@@ -35,6 +35,9 @@ struct Visitor<M: SerializeMap> {
 
 const TIMESTAMP_BYTES: usize = "2026-01-01T00:00:00.000000Z".len();
 
+/// Most lines of the access log are shorter.
+const USUAL_LINE_BYTES: usize = 512;
+
 impl<S, N> FormatEvent<S, N> for JsonLines
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
@@ -48,8 +51,11 @@ where
     ) -> fmt::Result {
         let mut timestamp = String::with_capacity(TIMESTAMP_BYTES);
         SystemTime.format_time(&mut Writer::new(&mut timestamp))?;
-        let line = serde_json::to_string(&Line { timestamp: &timestamp, event });
-        writeln!(writer, "{}", line.map_err(|_| fmt::Error)?)
+        let mut line = Vec::with_capacity(USUAL_LINE_BYTES);
+        serde_json::to_writer(&mut line, &Line { timestamp: &timestamp, event })
+            .map_err(|_| fmt::Error)?;
+        line.push(b'\n');
+        writer.write_str(str::from_utf8(&line).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -36,7 +36,8 @@ impl StoredKey {
     pub fn new(value: &[u8], id: &KeyId, secret: Option<&Secret>) -> Self {
         let Some(secret) = secret else { return Self::Plain(value.into()) };
         let salt = Uuid::new_v4().into_bytes();
-        let mut bytes = value.to_vec();
+        let mut bytes = Vec::with_capacity(value.len() + AES_256_GCM.tag_len());
+        bytes.extend_from_slice(value);
         Self::cipher(secret, salt)
             .seal_in_place_append_tag(Self::nonce(), Aad::from(id.as_bytes()), &mut bytes)
             .expect("the value is short");

@@ -65,7 +65,8 @@ impl BeginRequest<'_> {
         }
         let guard = session.register(AttemptId::random());
         let intent = self.intent(guard.attempt(), &Opening::first(self.request));
-        let mut ops = vec![
+        let mut ops = Vec::with_capacity(5);
+        ops.extend([
             Op::CreateContainer { path: self.paths.node.clone() },
             Op::CreateLock {
                 prefix: self.paths.lock_prefix(guard.attempt()),
@@ -75,7 +76,7 @@ impl BeginRequest<'_> {
                 path: self.paths.record.clone(),
                 data: self.core.codec.encode_intent(&self.paths.key, &intent, None),
             },
-        ];
+        ]);
         let root_check = ops.len();
         ops.push(self.root.check(&self.core.layout));
         ops.extend(moved.map(|version| records::check(&self.core.layout, version)));
@@ -117,12 +118,13 @@ impl BeginRequest<'_> {
         // only in the result for the container, so the first valid stat is used.
         let mut zxid = None;
         let mut lock = None;
+        let lock_prefix = self.paths.lock_prefix(guard.attempt());
         for result in results {
             if let MultiWriteResult::Create { path, stat } = result {
                 if !stat.is_invalid() {
                     zxid = zxid.or(Some(stat.czxid));
                 }
-                if path.starts_with(&self.paths.lock_prefix(guard.attempt())) {
+                if path.starts_with(&lock_prefix) {
                     lock = Some(path.clone());
                 }
             }

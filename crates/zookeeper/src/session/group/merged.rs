@@ -17,7 +17,8 @@ pub(super) struct Merged<'a> {
 
 impl<'a> Merged<'a> {
     pub(super) fn new(steps: &'a [Ops]) -> Self {
-        let (mut sent, mut checks, mut all) = (Vec::new(), Vec::new(), 0);
+        let mut sent = Vec::with_capacity(steps.iter().map(|ops| ops.len()).sum());
+        let (mut checks, mut all) = (Vec::new(), 0);
         for ops in steps {
             let of_other_steps = checks.len();
             for (index, op) in (all..).zip(ops.iter()) {
@@ -41,6 +42,7 @@ impl<'a> Merged<'a> {
     /// Returns the reply that the operations of all steps would have got.
     pub(super) fn spread(&self, reply: Reply) -> Reply {
         match reply {
+            Ok(results) if results.len() == self.all => Ok(results),
             Ok(results) => {
                 let mut spread: Vec<_> = (0..self.all).map(|_| MultiWriteResult::Check).collect();
                 for ((index, _), result) in self.sent.iter().zip(results) {
