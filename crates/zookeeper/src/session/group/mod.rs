@@ -176,7 +176,7 @@ impl Queue {
 
     async fn send_all(self, turn: OwnedSemaphorePermit, servers: impl Transactor) {
         let mut turn = Some(turn);
-        loop {
+        while turn.is_some() {
             // One packet of replies wakes many tasks. Their next steps can travel together.
             yield_now().await;
             let steps = self.next(&mut turn);
@@ -184,6 +184,8 @@ impl Queue {
                 return;
             }
             settle(steps, &servers, &self.size).await;
+            // A yield costs a system call, so it isn't worth making without a step.
+            end_turn_if_empty(&self.lock(), &mut turn);
         }
     }
 
@@ -196,14 +198,23 @@ impl Queue {
             steps.extend(waiting.drain(..count).filter(|step| !step.reply.is_closed()));
         }
         if steps.is_empty() {
-            // The turn is given up while the queue is locked, so that the next step finds it free.
-            *turn = None;
+            end_turn_if_empty(&waiting, turn);
         }
         steps
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<Step>> {
         self.waiting.lock()
+    }
+}
+
+/// The turn is given up while the queue is locked, so that the next step finds it free.
+fn end_turn_if_empty(
+    waiting: &MutexGuard<'_, VecDeque<Step>>,
+    turn: &mut Option<OwnedSemaphorePermit>,
+) {
+    if waiting.is_empty() {
+        *turn = None;
     }
 }
 
