@@ -69,8 +69,6 @@ impl Connector {
         }
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(failed)?;
-            // Requests are written in one piece, so delaying small packets only costs time.
-            stream.set_nodelay(true).map_err(failed)?;
             match &self.secure {
                 None => Ok(Wire::new(stream)),
                 Some(secure) => secure.handshake(stream, endpoint, address, sessions).await,

@@ -41,14 +41,15 @@ pub(super) struct Socket {
     is_below_tls: bool,
     /// Whether closing the socket discards the bytes that the kernel has not sent.
     has_zero_linger: bool,
+    /// Whether it has the options for more than one small write.
+    is_tuned: bool,
 }
 
 // === impl Socket ===
 
 impl Socket {
     pub(super) fn new(stream: TcpStream, exchange: Arc<Exchange>, is_below_tls: bool) -> Self {
-        send_queue::limit(&stream);
-        Self { stream, exchange, is_below_tls, has_zero_linger: false }
+        Self { stream, exchange, is_below_tls, has_zero_linger: false, is_tuned: false }
     }
 
     pub(super) fn stream(&self) -> &TcpStream {
@@ -103,12 +104,19 @@ impl Socket {
         Poll::Ready(Ok(()))
     }
 
-    /// Runs `write` if the request may be sent, and records what it wrote.
+    /// Runs `write`, which has `length` bytes, if the request may be sent, and records what it wrote.
     fn guarded(
         &mut self,
+        length: usize,
         write: impl FnOnce(Pin<&mut TcpStream>) -> Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         let mut inner = self.exchange.lock();
+        if !self.is_tuned && !leaves_at_once(inner.written, length) {
+            // Both only fail if the connection has ended, which the write reports.
+            self.stream.set_nodelay(true).ok();
+            send_queue::limit(&self.stream);
+            self.is_tuned = true;
+        }
         if inner.gate.as_ref().is_some_and(|gate| !gate.may_write()) {
             return Poll::Ready(Err(io::Error::other(Lapsed)));
         }
@@ -180,7 +188,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.guarded(|stream| stream.poll_write(cx, bytes))
+        self.guarded(bytes.len(), |stream| stream.poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
@@ -188,7 +196,8 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.guarded(|stream| stream.poll_write_vectored(cx, slices))
+        let length = slices.iter().map(|slice| slice.len()).sum();
+        self.guarded(length, |stream| stream.poll_write_vectored(cx, slices))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -232,6 +241,15 @@ impl Drop for Socket {
     }
 }
 
+/// Whether the kernel sends `length` bytes after `written` ones at once, without any option. Most payments need
+/// no other write on their connection.
+///
+/// Linux delays a small packet only while an earlier small one is unacknowledged. Other systems also delay
+/// it after a full one.
+fn leaves_at_once(written: u64, length: usize) -> bool {
+    cfg!(target_os = "linux") && written == 0 && length as u64 <= FIRST_WINDOW
+}
+
 #[cfg(test)]
 mod tests {
     use tokio::{
@@ -261,6 +279,26 @@ mod tests {
             socket.write_all(b"body").await.unwrap_err();
             server.write_all(b"r").await.unwrap();
             assert_eq!((socket.read_u8().await.unwrap(), exchange.sent()), (b'r', 4));
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn only_one_small_write_goes_without_the_options_that_prevent_delays() {
+        for (lengths, is_tuned) in [(&[8192][..], false), (&[8193], true), (&[1, 1], true)] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let exchange = Arc::new(Exchange::default());
+            let mut socket = Socket::new(stream, Arc::clone(&exchange), false);
+            exchange.begin(None, false);
+
+            for length in lengths {
+                socket.write_all(&vec![0; *length]).await.unwrap();
+            }
+
+            let has_limit = SockRef::from(&socket.stream).tcp_notsent_lowat().unwrap() > 0;
+            let options = (socket.stream.nodelay().unwrap(), has_limit);
+            assert_eq!(options, (is_tuned, is_tuned), "{lengths:?}");
         }
     }
 
