@@ -11,7 +11,11 @@ use oncegate_tower::message::headers::{has_any, host_from_target};
 use super::body::RequestBody;
 
 /// The most header lines of an answer.
-const MAX_ANSWER_LINES: usize = oncegate_tower::message::decided::MAX_HEADER_LINES;
+pub(super) const MAX_ANSWER_LINES: usize = oncegate_tower::message::decided::MAX_HEADER_LINES;
+
+/// For each head, hyper allocates two tables for this many lines. With [`MAX_ANSWER_LINES`], they would have the size
+/// of the connections' buffers. Then the allocator can free and retake a whole page for each response.
+const PARSED_LINES: usize = MAX_ANSWER_LINES + 1;
 
 /// How a connection reads the heads of responses.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +37,7 @@ impl Heads {
         let mut builder = Builder::new();
         builder
             .max_header_size(self.max_size)
-            .max_headers(MAX_ANSWER_LINES)
+            .max_headers(PARSED_LINES)
             .preserve_header_case(self.keeps_spelling);
         builder
     }

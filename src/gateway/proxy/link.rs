@@ -30,7 +30,7 @@ use super::{
     body::RequestBody,
     deadline::Deadline,
     exchange::{Exchange, Stage},
-    framing::Heads,
+    framing::{Heads, MAX_ANSWER_LINES},
     wire::{Certificates, Wire},
 };
 
@@ -200,6 +200,9 @@ impl Link {
         }))
         .await;
         match waited {
+            Waited::Answered(Ok(response)) if response.headers().len() > MAX_ANSWER_LINES => {
+                Err(self.interrupted("the response has too many header lines".into()))
+            }
             Waited::Answered(Ok(response)) if self.exchange.stage().has_begun() => Ok(response),
             // The answer was sent before the request, so it belongs to something else.
             Waited::Answered(Ok(_)) => {

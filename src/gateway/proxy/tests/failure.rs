@@ -118,6 +118,25 @@ async fn an_answer_whose_head_is_too_large_is_an_interruption() {
 }
 
 #[tokio::test]
+async fn an_answer_may_have_256_header_lines() {
+    within(async {
+        let head =
+            |lines| &*format!("HTTP/1.1 204 None\r\n{}\r\n", "x: 1\r\n".repeat(lines)).leak();
+        let (address, _) = upstream(move |mut connection: Accepted| async move {
+            connection.request().await;
+            connection.write(head(256)).await;
+        })
+        .await;
+        assert_eq!(to(address).forward(get("/")).await.unwrap().headers().len(), 256);
+        for lines in [257, 258] {
+            let error = error_of(head(lines).as_bytes()).await;
+            assert!(matches!(error, UpstreamError::Interrupted(_)), "{error:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn an_answer_may_end_with_its_connection() {
     within(async {
         let (address, _) = upstream(|mut connection: Accepted| async move {
