@@ -28,9 +28,15 @@ impl<'a> Lexer<'a> {
             self.rest = rest;
             return Some(Cow::Borrowed(&inner[..plain]));
         }
+        self.escaped_string(inner).map(Cow::Owned)
+    }
+
+    /// `inner` is the text after the opening quote.
+    #[cold]
+    fn escaped_string(&mut self, inner: &str) -> Option<String> {
         let (quoted, rest) = self.rest.split_at(1 + string_length(inner.as_bytes())?);
         self.rest = rest;
-        serde_json::from_str(quoted).ok().map(Cow::Owned)
+        serde_json::from_str(quoted).ok()
     }
 
     /// Returns whether a comma follows, or `close` instead. Anything else is an error.
