@@ -68,10 +68,17 @@ impl Digest {
         }
     }
 
-    /// The hash of all fields so far. More can follow.
-    pub(super) fn finish(&mut self) -> [u8; 32] {
+    /// The hash of all fields.
+    #[inline]
+    pub(super) fn finish(mut self) -> [u8; 32] {
         self.flush();
         self.hasher.finish()
+    }
+
+    /// The hash of all fields so far. More can follow, so this copies the hasher.
+    pub(super) fn so_far(&mut self) -> [u8; 32] {
+        self.flush();
+        self.hasher.clone().finish()
     }
 
     #[inline]
@@ -112,7 +119,7 @@ mod tests {
                 digest.bytes(&field);
                 all.extend((field.len() as u64).to_be_bytes().iter().chain(&field));
                 if field.len() % 3 == 0 {
-                    digest.finish();
+                    digest.so_far();
                 }
             }
             prop_assert_eq!(digest.finish(), <[u8; 32]>::from(Sha256::digest(all)));

@@ -47,15 +47,13 @@ impl Hasher {
         }
     }
 
-    /// The hash of all bytes so far. More can follow.
     #[inline]
-    pub(super) fn finish(&self) -> [u8; 32] {
+    pub(super) fn finish(self) -> [u8; 32] {
         match self {
-            Self::Plain(sha) => sha.clone().finalize().into(),
-            Self::Keyed(hmac) => hmac.clone().finalize().into_bytes().into(),
+            Self::Plain(sha) => sha.finalize().into(),
+            Self::Keyed(hmac) => hmac.finalize().into_bytes().into(),
             Self::KeyedByAwsLc(hmac) => {
-                let tag = Context::clone(hmac).sign();
-                tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
+                hmac.sign().as_ref().try_into().expect("SHA-256 has 32 bytes")
             }
         }
     }
@@ -81,7 +79,7 @@ mod tests {
             for part in parts {
                 sha2.update(&part);
                 aws_lc.update(&part);
-                prop_assert_eq!(sha2.finish(), aws_lc.finish());
+                prop_assert_eq!(sha2.clone().finish(), aws_lc.clone().finish());
             }
         }
     }

@@ -219,6 +219,7 @@ impl Stored {
     }
 }
 
+/// `room` is about how many bytes the value has beyond the usual ones.
 fn encode(
     summary: Option<&Summary<'_>>,
     value: &wire::Value<'_>,

@@ -60,7 +60,7 @@ impl Outline {
     /// Notes that everything up to the end of `part` is in `digest`.
     pub(super) fn end(&mut self, part: Part, digest: &mut Digest) {
         let start = part as usize * SHORT;
-        self.0[start..start + SHORT].copy_from_slice(&digest.finish()[..SHORT]);
+        self.0[start..start + SHORT].copy_from_slice(&digest.so_far()[..SHORT]);
     }
 
     /// The first part that differs. If none of these does, it is the body.
