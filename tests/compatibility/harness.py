@@ -121,7 +121,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if ending(key) in FOUND and (path, key) in self.server.executions:
             payment = {"key": key, "account": "shop-1", "created": int(time.time())}
             payments.append(payment | {"status": FOUND[ending(key)]})
-        self.send_response(200)
+        self.send_response(self.server.search_status)
         self.send_header("Content-Type", "application/json")
         self.finish_with(json.dumps({"data": payments}).encode())
 
@@ -145,6 +145,7 @@ class Api(http.server.ThreadingHTTPServer):
         self.forwarded = collections.defaultdict(set)
         # Whether it ignores the endings of keys.
         self.pays_all = False
+        self.search_status = 200
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 

@@ -139,6 +139,11 @@ fn successes_and_failures_that_releases_counted_are_read_back() {
 }
 
 #[test]
+fn findings_resend_marks_and_scopes_with_alternatives_of_releases_are_read_back() {
+    check_with("findings.py", "check", "findings");
+}
+
+#[test]
 fn a_response_that_a_release_stored_as_provisional_is_replayed() {
     check_with("provisional.py", "check", "provisional");
 }

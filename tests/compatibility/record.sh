@@ -8,8 +8,8 @@
 #
 # FOLDER has a folder with an oncegate.yaml for each ledger to record. An earlier recording in it is replaced.
 # A failover is recorded only if the folder postgres/stopped exists, and an idle old primary only if
-# postgres/idle does. A ledger with the folders short-lived, other-headers, successes or provisional gets only
-# those recordings.
+# postgres/idle does. A ledger with the folders short-lived, other-headers, successes, provisional or findings
+# gets only those recordings.
 set -euo pipefail
 
 if (($# != 1 && $# != 2)); then
@@ -61,7 +61,7 @@ record interface.py tests/compatibility/baseline embedded postgres zookeeper-rec
 ledgers=("$folder"/*/oncegate.yaml)
 ledgers=("${ledgers[@]%/*}")
 declare -A is_recorded=()
-for kind in short-lived other-headers successes provisional; do
+for kind in short-lived other-headers successes provisional findings; do
   chosen=()
   for ledger in "${ledgers[@]##*/}"; do
     if [[ -d $folder/$ledger/$kind ]]; then chosen+=("$ledger") is_recorded[$ledger]=yes; fi
