@@ -119,7 +119,7 @@ impl Codec {
         let preamble = (None, false, intent.fingerprint.outline, intent.origin.trace);
         let annex = intent.annex.as_deref().map_or_default(Annex::text);
         let value = wire::Value::of_intent(intent, &annex, ended_at);
-        encode(summary.as_ref(), &value, preamble, !annex.is_empty(), annex.len())
+        encode(summary.as_ref(), &value, preamble, !annex.is_empty())
     }
 
     pub fn encode_record(&self, _key: &KeyId, record: &Record) -> Vec<u8> {
@@ -138,8 +138,7 @@ impl Codec {
         let name = record.name.as_ref().map(|name| &*name.0);
         let preamble = (name, is_confirmed, record.fingerprint.outline, record.origin.trace);
         let value = wire::Value::of_record(record);
-        let (has_annex, room) = (record.response.annex().is_some(), record.response.stored_bytes());
-        encode(summary.as_ref(), &value, preamble, has_annex, room.try_into().unwrap_or_default())
+        encode(summary.as_ref(), &value, preamble, record.response.annex().is_some())
     }
 
     /// Reads a value in any of the encodings. A stored body shares the memory of `bytes`.
@@ -219,13 +218,11 @@ impl Stored {
     }
 }
 
-/// `room` is about how many bytes the value has beyond the usual ones.
 fn encode(
     summary: Option<&Summary<'_>>,
     value: &wire::Value<'_>,
     (name, is_confirmed, outline, trace): Preamble<'_>,
     has_annex: bool,
-    room: usize,
 ) -> Vec<u8> {
     let part = |is_there: bool, part: u8| if is_there { part } else { 0 };
     let has_line = name.is_some() || summary.is_some() || is_confirmed || outline.is_some();
@@ -234,7 +231,7 @@ fn encode(
         + part(trace.is_some(), TRACE)
         + part(has_annex, ANNEX)
         + value.extension();
-    let mut bytes = Vec::with_capacity(USUAL_SIZE + room + name.map_or(0, <[u8]>::len));
+    let mut bytes = Vec::with_capacity(USUAL_SIZE + name.map_or(0, <[u8]>::len));
     bytes.push(version);
     if has_line {
         readable::add(name, summary, is_confirmed, outline, &mut bytes);
