@@ -38,8 +38,10 @@ trap clean_up EXIT
 trap 'exit 130' INT TERM
 
 # filled PORT FILE: fills in a configuration file for the gateway at this port, and prints its path.
+# If `with_defaults` is set, the file loses the settings that make a gateway comparable with nginx.
 filled() {
-  sed -e "s|@ONCEGATE@|$1|; s|@ADMIN@|$(($1 + 1))|; s|@UPSTREAM@|$upstream|; s|@DIR@|$dir|" \
+  sed -E -e "${with_defaults:+/^ *(keyed_connections|circuit_breaker|in_progress|log):/d}" \
+    -e "s|@ONCEGATE@|$1|; s|@ADMIN@|$(($1 + 1))|; s|@UPSTREAM@|$upstream|; s|@DIR@|$dir|" \
     -e "/@ONCEGATE_TLS@/d; s|@LEDGER@|$ledger|; s|# @RULES@|${rules:-}|" "benches/compare/$2" >"$dir/$1-$2"
   echo "$dir/$1-$2"
 }

@@ -23,6 +23,9 @@
 #        builds take turns, and each runs first in half of the rounds, so choose an even number of them.
 #        Each build creates its own ledger. The table has the median ratio of these pairs, with its spread.
 #
+# In `rate` and `latency`, gateways have the defaults: a new connection for each payment, a circuit breaker and an
+# access log. The other parts have compare/oncegate.yaml as it is.
+#
 # The ledgers are embedded, zookeeper, postgres, redis and etcd. ZooKeeper and etcd have three servers,
 # PostgreSQL and Redis one. Each rate is the median of several rounds. ZooKeeper first runs for WARM
 # seconds, because Java compiles its code meanwhile. On two slow cores, set WARM=120.
@@ -86,7 +89,7 @@ bare_postgres() {
 }
 
 part_rate() {
-  local kind round
+  local kind round with_defaults=yes
   for kind in "${kinds[@]}"; do
     [ "$kind" != zookeeper ] || build_bare_client
     start_store "$kind"
@@ -135,7 +138,7 @@ paced_with_bare() {
 }
 
 part_latency() {
-  local kind round
+  local kind round with_defaults=yes
   # As in production. The collector and the compactions of the tests stop a server for tenths of a second.
   local -x ONCEGATE_ZK_GC=${ONCEGATE_ZK_GC:-G1} ONCEGATE_ZK_HEAP=1g
   local -x ONCEGATE_ZK_CONFIG=${ONCEGATE_ZK_CONFIG:-snapCount=1000000}
