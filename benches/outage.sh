@@ -8,7 +8,7 @@
 #
 # A run takes about 25 minutes, and needs two idle cores.
 #
-#   benches/outage.sh [BINARY]                                  by default, the debug build
+#   benches/outage.sh [BINARY]                                  by default, it runs `cargo build --release`
 #   benches/outage.sh --check                                   also fails if a result misses its target
 #   benches/outage.sh BINARY --incidents 500 --setups init      only some rows; see --help
 #
@@ -27,7 +27,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The file of `init` expects ZooKeeper's default tick.
 export ONCEGATE_ZK_DIR=$work/zookeeper ONCEGATE_ZK_SERVERS=1 ONCEGATE_ZK_TICK=2000 ONCEGATE_ZK_HEAP=512m
-export ONCEGATE_WEEK_DIR=$work ONCEGATE_BIN=${binary:-$target/debug/oncegate}
+export ONCEGATE_WEEK_DIR=$work ONCEGATE_BIN=${binary:-$target/release/oncegate}
 
 clean_up() {
   if (($? != 0)) && compgen -G "$work/*.log" >/dev/null; then
@@ -42,8 +42,8 @@ clean_up() {
 trap clean_up EXIT
 
 tests/servers/install.sh zookeeper balancers python
-# The same build as in the step `test` of .ci/run.
-[[ -n $binary ]] || cargo test --locked --no-run --quiet --test config
+# On two slow cores, debug builds can't keep up with the retries of three rows.
+[[ -n $binary ]] || cargo build --release --locked
 ONCEGATE_ZK_CLASSPATH=${ONCEGATE_ZK_CLASSPATH-$(tests/servers/zookeeper-3.9.sh)}
 export ONCEGATE_ZK_CLASSPATH
 

@@ -32,7 +32,7 @@ EVERYDAY = ["init", "keeps-keys", *HEALING]
 # The longest come first, so that no place is idle at the end.
 INCIDENTS = {
     # With `health` and `not-sent`, each waiting client retries every second. At the full rate,
-    # that is more than a debug build can serve.
+    # that is too much for two cores.
     "500": Incident(
         120,
         ["direct", "init", *HEALING],
