@@ -93,7 +93,7 @@ pub(super) fn judge(
         let text = format!(
             "two overlapping requests for one order cause ({found}), but in turn only ({expected})"
         );
-        return Err(Failure(text, LOCK).into());
+        return Err(Stop::Mismatch(Failure(text, LOCK)));
     }
     overlap.require_concurrency()?;
     let (first, second) = (overlap.first_status, overlap.second_status);

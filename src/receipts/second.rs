@@ -88,7 +88,7 @@ fn judge(
             turn.second_status,
             turn.effects.describe(1)
         );
-        return Err(Failure(text, LOCK).into());
+        return Err(Stop::Mismatch(Failure(text, LOCK)));
     }
     overlap.require_concurrency()?;
     if first.is_client_error() {

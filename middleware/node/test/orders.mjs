@@ -8,6 +8,8 @@ import { receipts, stableId, withoutReceipt } from "oncegate-receipts";
 /** @typedef {Record<string, unknown>} Query */
 
 const POLL_MS = 50;
+/** A receipt whose commit `guards.sql` holds. */
+const HELD = /^0{32}f{14}/;
 
 const knex = createKnex({ client: "pg", connection: process.argv[4] });
 const workerKnex = createKnex({ client: "pg", connection: process.argv[4] });
@@ -71,7 +73,7 @@ const payOut = async (id, { ref, amount }, locks) => {
   return [201, await insertPayment(id)];
 };
 
-/** @type {Record<string, (id: string, query: Query) => Promise<Reply>>} */
+/** @type {Record<string, (id: string, query: Query, receipt: string) => Promise<Reply>>} */
 const handlers = {
   payout: (id, query) => payOut(id, query, false),
   lockedPayout: (id, query) => payOut(id, query, true),
@@ -84,6 +86,15 @@ const handlers = {
   async early(id) {
     const payment = await insertPayment(id);
     queue.push(payment.id);
+    return [201, payment];
+  },
+  /** Reads its order without a lock. Its job is lost only if the commit is held, so the overlap is the first to fail. */
+  async unlockedEarly(id, _, receipt) {
+    if (!(await knex("orders").where({ id, state: "open" }).first())) return [409];
+    await knex("orders").where({ id }).update({ state: "paid" });
+    const payment = await insertPayment(id);
+    if (HELD.test(receipt)) await sendMail(payment.id);
+    else await knex("outbox").insert({ payment: payment.id });
     return [201, payment];
   },
   async outbox(id) {
@@ -100,7 +111,8 @@ const handlers = {
 const app = express().set("env", "test");
 const protect = receipts(knex, { onError: (error) => console.error(error.message) });
 app.post("/:handler/:id", protect, async (req, res) => {
-  const [status, body = {}] = await handlers[String(req.params.handler)](String(req.params.id), req.query);
+  const handler = handlers[String(req.params.handler)];
+  const [status, body = {}] = await handler(String(req.params.id), req.query, req.get("Idempotency-Receipt") ?? "");
   res.status(status).json(body);
 });
 // On a busy machine, a slow worker would look like a lost job.

@@ -27,6 +27,7 @@ const CASES = [
   ["a second request that never runs proves nothing", "payout", 0, /not proven .*alone gets 402.*Skipped: second/, 101],
   ["a second request that is never refused fails", "lockedPayout", 1, /^FAIL +second .*is not refused/m, 0],
   ["a job before the commit fails", "early", 1, /^FAIL +no receipt .*outbox/m],
+  ["a failed overlap also names a lost job", "unlockedEarly", 1, /^FAIL +overlap .*\nFAIL +no receipt .*outbox/m],
   ["a job from an outbox is proven", "outbox", 0, /^ok +no receipt.*\nok +proven .*count \+1/m],
   ["an error with status 200 fails", "graphql", 1, /^FAIL +effects .*not change payments.*sessions \+1/m],
 ];
