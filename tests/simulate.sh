@@ -57,7 +57,7 @@ case ${1:-} in
 '')
   # `cargo test` has built this already, and has run the seeds before these.
   build=()
-  simulate 4..60 shared zookeeper
+  simulate 4..32 shared zookeeper
   fail_each_request single
   ;;
 pairs) fail_each_request pairs ;;

@@ -2,6 +2,7 @@
 # Tests the console, `cors_origins` and forms in a real browser, in front of real gateways.
 #
 #   tests/console/run.sh [ARGUMENTS OF node --test]      for example: tests/console/run.sh --test-name-pattern=phone
+#   tests/console/run.sh sample                          only the tests of payments in a browser, and of decisions
 #   tests/console/run.sh --install                       only installs what the tests need
 #
 # ONCEGATE names the gateway. By default, that is the debug build.
@@ -60,4 +61,10 @@ tests/servers/ensemble.sh start
 ONCEGATE_TEST_ZK=$(tests/servers/ensemble.sh servers)
 export ONCEGATE_TEST_ZK
 
-node --test --test-timeout=600000 "$@" tests/console/*.test.mjs
+files=(tests/console/*.test.mjs)
+if [[ $* == sample ]]; then
+  # Here, a fault can cause a second charge, or let the wrong person decide.
+  files=(tests/console/{cors,forms,headers,nginx,renewal,decisions,findings,replies,roles}.test.mjs)
+  shift
+fi
+node --test --test-timeout=600000 "$@" "${files[@]}"
