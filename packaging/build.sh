@@ -5,8 +5,8 @@
 # it faster. If there is no oncegate.profdata, the script first builds a program that counts, and runs the
 # benchmarks with it. A profile is only useful for the compiler that made it, and for similar code.
 #
-# Needs libkrb5-dev, libclang-dev and llvm-profdata (`rustup component add llvm-tools`). As root on Debian, the
-# script installs them.
+# Needs libkrb5-dev and libclang-dev, which the script installs as root on Debian, and rustup's llvm-tools,
+# which it adds.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -36,11 +36,9 @@ measure() {
 }
 
 if [[ ! -e $profile ]]; then
-  llvm=$(rustc --version --verbose | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
-  merge=$(compgen -G "$(rustc --print sysroot)/lib/rustlib/*/bin/llvm-profdata") || {
-    tests/tools/apt.sh "llvm-$llvm=llvm-profdata-$llvm"
-    merge=llvm-profdata-$llvm
-  }
+  # An older LLVM, such as Debian's, can't read the counts.
+  merge=$(rustc --print sysroot)/lib/rustlib/$(rustc --print host-tuple)/bin/llvm-profdata
+  [[ -x $merge ]] || rustup component add llvm-tools >&2
   measure >&2
   "$merge" merge --sparse --output "$profile" "$counting/profile"
 fi
