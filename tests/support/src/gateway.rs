@@ -296,6 +296,7 @@ impl Gateway {
     }
 
     /// Sends SIGHUP. Returns the log line that says whether the reload was applied.
+    /// Don't call it after `oncegate reload`, which can end before its own lines are in the log.
     pub async fn reload(&self) -> Value {
         let before = self.log.lines.lock().unwrap().len();
         let result = || {

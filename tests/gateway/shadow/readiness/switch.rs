@@ -15,8 +15,10 @@ async fn the_switch_is_refused_until_the_new_file_has_the_cure() {
     gateway.ask(&keyless(SEARCH)).await;
     home.change("mode: watch", "mode: protect");
 
+    let signalled = gateway.reload().await;
     let (code, errors) = reload(&gateway, &[]).await;
 
+    assert!(signalled["reason"].as_str().unwrap().contains("is not ready"), "{signalled}");
     assert_eq!(code, 1, "{errors}");
     for part in [
         "`POST /v1/charges/search`: 1 request had no key",
@@ -25,7 +27,6 @@ async fn the_switch_is_refused_until_the_new_file_has_the_cure() {
     ] {
         assert!(errors.contains(part), "{errors}");
     }
-    assert!(gateway.reload().await["reason"].as_str().unwrap().contains("is not ready"));
     assert_eq!(gateway.ask(&keyless(SEARCH)).await.status, 201);
 
     paste_routes(&home, &errors);
