@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs the deterministic simulation for each protocol. tests/simulation/main.rs describes it.
 #
-#   tests/simulate.sh                      the fixed seeds of CI, and each single failed request, in the debug build
-#   tests/simulate.sh pairs                each failed request after each lost session, in an optimised build
+#   tests/simulate.sh                      the fixed seeds of CI, in the debug build
+#   tests/simulate.sh pairs                each failed request, also after each lost session, in an optimised build
 #   tests/simulate.sh 0..10000             these seeds, in an optimised build
 #   tests/simulate.sh 0..10000 shared      the same, for one protocol
 #   tests/simulate.sh new                  2,000 seeds that no run has had before; of `shared`, only those that lose no writes
@@ -32,11 +32,6 @@ simulate() {
     --exact "${tests[@]/%/::seeds_keep_the_promises}" --nocapture
 }
 
-# fail_each_request single|pairs
-fail_each_request() {
-  ONCEGATE_FAULTS=$1 cargo test --locked "${build[@]}" --test simulation -- each_request:: --nocapture
-}
-
 # report SEEDS
 report() {
   local count
@@ -58,9 +53,8 @@ case ${1:-} in
   # `cargo test` has built this already, and has run the seeds before these.
   build=()
   simulate 4..32 shared zookeeper
-  fail_each_request single
   ;;
-pairs) fail_each_request pairs ;;
+pairs) ONCEGATE_FAULTS=pairs cargo test --locked "${build[@]}" --test simulation -- each_request:: --nocapture ;;
 new)
   simulate "$new" zookeeper
   ONCEGATE_ONLY=lossless simulate "$new" shared

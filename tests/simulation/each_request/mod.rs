@@ -4,11 +4,9 @@
 //! second request, until none is left. Each run has two real layers on new servers in memory, and paused time.
 //! A failed test prints the requests and the responses of the first run that has broken each rule.
 //!
-//! `ONCEGATE_FAULTS` says how much a test tries:
-//!
-//! - By default, a request is left out if an earlier story has failed it in the same situation.
-//! - With `single`, each request of each story fails.
-//! - With `pairs`, each story also loses its session at each write, and then each later request fails.
+//! By default, a request is left out if an earlier story has failed it in the same situation. With
+//! `ONCEGATE_FAULTS=pairs`, none is left out. Each story then also loses its session at each write, before each
+//! later request fails.
 
 mod api;
 mod ledger;
@@ -41,9 +39,8 @@ fn check(servers: NewServers, stories: &[Story], default: Option<Extent<'_>>) {
     let single = Extent { single: stories, pairs: &[] };
     let (mut search, extent) = match env::var("ONCEGATE_FAULTS").as_deref() {
         Err(_) => (Search::without_repetitions(servers), default.unwrap_or(single)),
-        Ok("single") => (Search::complete(servers), single),
         Ok("pairs") => (Search::complete(servers), Extent { pairs: stories, ..single }),
-        Ok(other) => unreachable!("ONCEGATE_FAULTS is {other:?}, and not `single` or `pairs`"),
+        Ok(other) => unreachable!("ONCEGATE_FAULTS is {other:?}, and not `pairs`"),
     };
     for &story in extent.pairs {
         search.pairs_of_faults(story);
