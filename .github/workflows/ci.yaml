@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # .ci/run compares the models with those of the last release.
+          # .ci/run compares some files with those of the last release.
           fetch-depth: 0
       - id: list
         env:
