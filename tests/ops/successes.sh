@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks who is paged when payments stop succeeding. It uses the alert rules at their real speed, and takes 15 minutes.
-# It needs idle cores: a starved API fails, and a starved Prometheus does not respond.
+# Run it on idle cores.
 #
 # Nine shops run side by side, as nine jobs of one Prometheus. Each has nginx, two gateways, page views and two payments
 # a second. Their trouble begins after ten minutes:
