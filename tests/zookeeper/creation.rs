@@ -1,13 +1,13 @@
 //! By default, a wrong place or a wiped ensemble runs no key again.
 
 use oncegate::IdempotencyLayer;
-use oncegate_testing::{Home, Upstream, post};
+use oncegate_testing::{Home, Upstream, post, run};
 use tokio::join;
 
 use crate::{
     doctor::examine,
     loss::{ACCEPT, command, pay},
-    support::{Deployment, Ensemble, KazooClient},
+    support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link},
 };
 
 const INIT: &[&str] = &["ledger", "init"];
@@ -46,6 +46,26 @@ async fn a_typo_or_a_chroot_runs_no_key_again_and_creates_nothing() {
     let mut peer = KazooClient::of(&deployment.ensemble);
     assert!(peer.get(&typo).await.is_err() && peer.get(&chroot).await.is_err());
     assert!(deployment.gateway().await.ask(&post("paid")).await.is_replay());
+    assert_eq!(upstream.count(), 1);
+}
+
+#[tokio::test]
+async fn ledger_init_goes_on_after_a_lost_request_or_reply() {
+    let upstream = Upstream::start();
+    for (flags, fate) in [(&[][..], Fate::ReplyLost), (&["--importing"][..], Fate::RequestLost)] {
+        let deployment = Deployment::to(upstream.address).await.needing_init();
+        let (link, home) = (Link::to(&deployment.ensemble).await, Home::new());
+        let file = home.file();
+        std::fs::write(&file, deployment.plan().via(&link).text()).unwrap();
+        link.next(Kind::Write, fate);
+
+        let output = run(&[INIT, flags, &["--config", file.to_str().unwrap()]].concat()).await;
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        link.happened().await;
+        if flags.is_empty() {
+            pay(&deployment.gateway().await, "paid").await;
+        }
+    }
     assert_eq!(upstream.count(), 1);
 }
 

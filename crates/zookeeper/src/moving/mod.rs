@@ -16,11 +16,14 @@ use oncegate_ledger::{
 };
 use uuid::Uuid;
 
-use self::{site::Site, source::Export, target::Import};
+use self::{patience::patiently, site::Site, source::Export, target::Import};
 use super::{
     examine::versions::ensure_recent_servers,
     key_rules::count_keys,
+    paths::Layout,
     session::{
+        client::Client,
+        error::OpenError,
         id,
         prepare::{create_root, prepare, refused},
         request_error::ServerError,
@@ -31,28 +34,46 @@ use super::{
 
 /// Creates the nodes unless they exist, and returns the id.
 pub(crate) async fn init(settings: &Settings, importing: bool) -> Result<Uuid, BoxError> {
-    let (client, layout) = visit(settings).await?;
-    ensure_recent_servers(&client, &layout, settings).await?;
+    // Servers that have just started can take seconds for their first writes.
+    let (client, layout) = patiently(|| visit(settings)).await?;
+    let id = patiently(|| create_ledger(&client, &layout, settings, importing)).await?;
+    Ok(id.ok_or(Refusal::NoLedger)?)
+}
+
+/// After a failure, the next call creates the rest.
+async fn create_ledger(
+    client: &Client,
+    layout: &Layout,
+    settings: &Settings,
+    importing: bool,
+) -> Result<Option<Uuid>, OpenError> {
+    ensure_recent_servers(client, layout, settings).await?;
     if importing && settings.key_rules.id.required.is_none() {
-        match client.get(layout.root()).await {
-            Ok(Some(_)) => {}
-            Ok(None) => create_root(&client, &layout).await?,
-            Err(error) => return Err(refused(&client, &layout, &error).await.into()),
-        }
-        // A gateway stores its rules before it takes a key, and by version, too.
-        if let Some(root) = client.get(layout.root()).await?
-            && root.data.is_empty()
-            && count_keys(&client, &layout).await? == 0
-        {
-            let mark = marked::write(Phase::Importing, b"");
-            match client.replace(layout.root(), &mark, root.stat.version).await {
-                Err(error) if error.is_refused_with(&ServerError::BadVersion) => {}
-                replaced => replaced?,
-            }
+        mark_importing_if_new(client, layout).await?;
+    }
+    prepare(client, layout).await?;
+    id::read(client, layout).await
+}
+
+async fn mark_importing_if_new(client: &Client, layout: &Layout) -> Result<(), OpenError> {
+    let failed = |error| OpenError::root(layout, &error);
+    match client.get(layout.root()).await {
+        Ok(Some(_)) => {}
+        Ok(None) => create_root(client, layout).await?,
+        Err(error) => return Err(refused(client, layout, &error).await),
+    }
+    // A gateway stores its rules before it takes a key, and by version, too.
+    if let Some(root) = client.get(layout.root()).await.map_err(failed)?
+        && root.data.is_empty()
+        && count_keys(client, layout).await.map_err(failed)? == 0
+    {
+        let mark = marked::write(Phase::Importing, b"");
+        match client.replace(layout.root(), &mark, root.stat.version).await {
+            Err(error) if error.is_refused_with(&ServerError::BadVersion) => {}
+            replaced => replaced.map_err(failed)?,
         }
     }
-    prepare(&client, &layout).await?;
-    Ok(id::read(&client, &layout).await?.ok_or(Refusal::NoLedger)?)
+    Ok(())
 }
 
 impl Transfer for Settings {

@@ -1,4 +1,4 @@
-//! Repeats the requests of a move, so that a busy server, a lost reply or an election doesn't end a long one.
+//! Repeats the requests of a move and of `ledger init`, so that a busy server, a lost reply or an election ends neither.
 
 use std::time::Duration;
 
