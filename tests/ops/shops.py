@@ -99,7 +99,9 @@ def repeat(per_second: dict[Callable[[str, int], None], int], shop: str, port: i
         due[visit] += 1 / per_second[visit]
 
 
-ThreadingHTTPServer.request_queue_size = 128
+# After a delay, the visits come in a burst. A connection that finds the queue full would count
+# as a failure of the API.
+ThreadingHTTPServer.request_queue_size = 4096
 api = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Api)
 for name, front in (argument.split("=") for argument in sys.argv[3:]):
     for rates in ({pay: 2, scan: 25}, {view: 4}):

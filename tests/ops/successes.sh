@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks who is paged when payments stop succeeding. It uses the alert rules at their real speed, and takes 15 minutes.
-# Run it on idle cores.
+# Run it on idle cores. It builds the release program, unless ONCEGATE_PROGRAM names one.
 #
 # Nine shops run side by side, as nine jobs of one Prometheus. Each has nginx, two gateways, page views and two payments
 # a second. Their trouble begins after ten minutes:
@@ -109,6 +109,15 @@ pages() {
       '.data.result[] | "\(.metric.alertname) \(.values | group_by(.[1])[] | .[0][0] - $began)"'
 }
 
+# counts SHOP: prints how the requests and the connections of both gateways have ended, to explain a wrong page.
+counts() {
+  local port
+  for port in $((front[$1] + 3)) $((front[$1] + 4)); do
+    curl -sf --max-time 20 "http://127.0.0.1:$port/metrics" |
+      grep -E '^oncegate_(requests_total|upstream_connections_total|circuit_open).* [1-9][0-9]*$'
+  done
+}
+
 # reports SHOP CONDITION: checks the route's attempts in the report of both gateways, which covers midnight, too.
 reports() {
   local port report
@@ -122,7 +131,7 @@ reports() {
 has_paged() {
   local sent text
   sent=$(pages "$1")
-  [[ $sent =~ ^OncegateNothingSucceeds\ ([0-9]+)$ ]] || fail "$1: expected one page, and got: ${sent:-none}"
+  [[ $sent =~ ^OncegateNothingSucceeds\ ([0-9]+)$ ]] || fail "$1: expected one page, and got: ${sent:-none}"$'\n'"$(counts "$1")"
   ((BASH_REMATCH[1] <= deadline)) || fail "$1: the page came only after ${BASH_REMATCH[1]} s"
   echo "successes: $1 sent one page, after ${BASH_REMATCH[1]} s"
   reports "$1" ".nothing_succeeds and .last_cause == \"$2\""
@@ -134,7 +143,7 @@ has_paged() {
 has_paged_for_api() {
   local sent expected="^($2) ([0-9]+)( OncegateKeysUnknown [0-9]+)?$"
   sent=$(pages "$1" | sort -nk2 | xargs)
-  [[ $sent =~ $expected ]] || fail "$1: expected one page, and got: ${sent:-none}"
+  [[ $sent =~ $expected ]] || fail "$1: expected one page, and got: ${sent:-none}"$'\n'"$(counts "$1")"
   ((BASH_REMATCH[2] <= deadline)) || fail "$1: the page came only after ${BASH_REMATCH[2]} s"
   echo "successes: $1 sent these pages, after these seconds: $sent"
 }
@@ -143,7 +152,7 @@ has_paged_for_api() {
 is_quiet() {
   local sent share
   sent=$(pages "$1")
-  [[ -z $sent ]] || fail "$1: expected no page, and got: $sent"
+  [[ -z $sent ]] || fail "$1: expected no page, and got: $sent"$'\n'"$(counts "$1")"
   share="sum(oncegate:attempts{job='$1', window='2m', result='failed'}) / sum(oncegate:attempts{job='$1', window='2m'})"
   holds "$share > $2 < $3" || fail "$1: the share of failures is not between $2 and $3: $(query "$share")"
   reports "$1" '.failed > 0 and .nothing_succeeds == false'
@@ -151,6 +160,11 @@ is_quiet() {
 }
 
 tests/tools/apt.sh prometheus=promtool nginx=/usr/sbin/nginx python3 jq curl
+# Eighteen debug builds would leave two slow cores no time for the API.
+if [[ -z ${ONCEGATE_PROGRAM:-} ]]; then
+  cargo build --release --locked
+  ONCEGATE_PROGRAM=$(cargo metadata --format-version 1 --no-deps --locked | jq -r .target_directory)/release/oncegate
+fi
 # The gateways have their default timeouts, so the server needs its default tick.
 export ONCEGATE_ZK_SERVERS=1 ONCEGATE_ZK_TICK=2000
 start_zookeeper
