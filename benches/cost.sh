@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Counts the instructions that one request costs the gateway. The counts don't depend on the machine's load.
+# Counts the instructions that one request costs the gateway. Check on idle cores: on busy ones, the cases with a
+# store wake their threads more often, which can add over 2 %.
 #
 #   benches/cost.sh [PROGRAM]           prints the counts
 #   benches/cost.sh BEFORE AFTER        compares two programs, and fails if AFTER takes over 2 % more
