@@ -123,12 +123,14 @@ async fn a_key_node_that_vanishes_before_a_waiter_can_queue_is_created_again() {
     let (holder, other) = (deployment.gateway().await, deployment.gateway_via(&link).await);
     let mut first = holder.send(&post("k")).await;
     upstream.received(1).await;
+    // The peer connects first, because the gateway soon repeats a held request.
+    let mut peer = KazooClient::of(&deployment.ensemble);
+    assert!(peer.get(&deployment.path("k")).await.is_ok(), "the container exists");
     link.next(Kind::Contend, Fate::RequestHeld);
     let mut second = other.send(&post("k")).await;
     link.holds().await;
     upstream.go();
     assert_eq!(first.answer().await.status, 429);
-    let mut peer = KazooClient::of(&deployment.ensemble);
     assert!(peer.get(&deployment.path("k")).await.is_err(), "the container is gone");
     link.let_go();
     upstream.received(2).await;

@@ -1,8 +1,8 @@
 //! Sessions that end while an attempt holds a key.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use oncegate_testing::{Answer, Client, Upstream, ask, eventually, poll_interval, post, soon};
+use oncegate_testing::{Answer, Client, Upstream, ask, eventually, post, soon};
 use tokio::time::Instant;
 
 use crate::support::{
@@ -141,17 +141,21 @@ async fn an_answer_in_hand_is_stored_with_the_next_session() {
 
 #[tokio::test]
 async fn with_retry_a_waiter_gets_an_answer_in_hand_and_does_not_run() {
-    let upstream = Upstream::start();
+    let upstream = Upstream::holding();
     let deployment =
         Deployment::to(upstream.address).await.short_session().rules("unknown_outcome: retry");
     let link = Link::to(&deployment.ensemble).await;
-    let (gateway, other) = (deployment.gateway_via(&link).await, deployment.gateway().await);
-    link.next(Kind::Commit, Fate::RequestHeld);
+    let other_link = Link::to(&deployment.ensemble).await;
+    let gateway = deployment.gateway_via(&link).await;
+    let other = deployment.gateway_via(&other_link).await;
     let mut client = gateway.send(&post("k")).await;
-    link.holds().await;
+    upstream.received(1).await;
+    // The waiter comes before the commit, which the gateway soon repeats on another connection.
     let mut waiter = other.send(&post("k")).await;
-    let mut peer = KazooClient::of(&deployment.ensemble);
-    eventually("the waiter", async || deployment.locks(&mut peer).await.len() >= 2).await;
+    other_link.passes(Kind::Watch, 1).await;
+    link.next(Kind::Commit, Fate::RequestHeld);
+    upstream.go();
+    link.holds().await;
     link.stall();
     lapse(&gateway).await;
     // The server never gets the first commit.
@@ -396,7 +400,7 @@ async fn a_gateway_that_stops_while_a_request_waits_takes_its_node_along() {
     assert_eq!(other.exit_code().await, 0);
     let mut peer = KazooClient::of(&deployment.ensemble);
     let nodes = peer.tree(&deployment.root).await;
-    let owners: std::collections::BTreeSet<_> =
+    let owners: BTreeSet<_> =
         nodes.values().filter(|node| node.is_ephemeral).map(|node| node.owner).collect();
     assert_eq!(owners.len(), 1, "only the holder's: {nodes:?}");
     upstream.go();
@@ -408,16 +412,11 @@ async fn a_gateway_that_stops_while_a_request_waits_takes_its_node_along() {
 async fn a_hundred_cut_connections_leave_no_node_and_no_watch_and_fail_no_request() {
     let upstream = Upstream::always(oncegate_testing::answer("429 Too Many Requests", "", "later"));
     let deployment = Deployment::alone(upstream.address).await;
-    let counters = ["zk_znode_count", "zk_ephemerals_count", "zk_watch_count"];
     let link = Link::to(&deployment.ensemble).await;
     let gateway = deployment.gateway_via(&link).await;
     assert_eq!(gateway.ask(&post("warm")).await.status, 429);
     let mut peer = KazooClient::of(&deployment.ensemble);
-    let before: Vec<_> = peer.tree(&deployment.root).await.into_keys().collect();
-    let mut counts = Vec::new();
-    for counter in counters {
-        counts.push(deployment.ensemble.sum(counter).await);
-    }
+    let before = Footprint::of(&deployment, &mut peer).await;
 
     for number in 0..100 {
         let kind = [Kind::Begin, Kind::Release][number % 2];
@@ -429,18 +428,38 @@ async fn a_hundred_cut_connections_leave_no_node_and_no_watch_and_fail_no_reques
     }
 
     assert_eq!(upstream.count(), 101);
-    let settled = async {
-        loop {
-            let now: Vec<_> = peer.tree(&deployment.root).await.into_keys().collect();
-            if now == before {
-                break;
-            }
-            poll_interval().await;
-        }
-    };
-    soon("the same nodes as before", settled).await;
-    for (counter, before) in counters.into_iter().zip(counts) {
-        deployment.ensemble.sum_is(counter, |now| now <= before).await;
+    eventually("no more than before", async || {
+        let now = Footprint::of(&deployment, &mut peer).await;
+        let changed: Vec<_> = now.paths.symmetric_difference(&before.paths).collect();
+        println!(
+            "nodes that differ: {changed:?}; counts: {:?}, before {:?}",
+            now.counts, before.counts
+        );
+        changed.is_empty()
+            && now.counts.iter().zip(before.counts).all(|(now, before)| *now <= before)
+    })
+    .await;
+}
+
+/// What the servers hold, without the report's counts, which a gateway first stores after a minute.
+struct Footprint {
+    paths: BTreeSet<String>,
+    /// Nodes, ephemeral nodes and watches, summed over the servers.
+    counts: [i64; 3],
+}
+
+impl Footprint {
+    async fn of(deployment: &Deployment, peer: &mut KazooClient) -> Self {
+        let report = format!("{}/watched", deployment.root);
+        let all_paths = peer.tree(&deployment.root).await.into_keys();
+        let (of_report, paths): (BTreeSet<_>, _) =
+            all_paths.partition(|path| path.starts_with(&report));
+        let ensemble = &deployment.ensemble;
+        let nodes = ensemble.sum("zk_znode_count").await;
+        let ephemerals = ensemble.sum("zk_ephemerals_count").await;
+        let watches = ensemble.sum("zk_watch_count").await;
+        let nodes_of_report = i64::try_from(of_report.len() * ensemble.servers().len()).unwrap();
+        Self { paths, counts: [nodes - nodes_of_report, ephemerals, watches] }
     }
 }
 
@@ -462,7 +481,7 @@ async fn few_keys_share_a_session_and_many_are_spread() {
             upstream.received(clients.len()).await;
         }
         let nodes = deployment.key_nodes(&mut peer).await;
-        let owners: std::collections::BTreeSet<_> =
+        let owners: BTreeSet<_> =
             nodes.values().filter(|node| node.is_ephemeral).map(|node| node.owner).collect();
         assert_eq!(owners.len(), sessions, "{keys} keys");
     }
