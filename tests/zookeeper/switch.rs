@@ -7,6 +7,7 @@ use oncegate_testing::{
     with_statements,
 };
 use rustix::process::Signal;
+use serde_json::Value;
 use tokio::join;
 
 use crate::support::{Database, Deployment, KazooClient, WallClock};
@@ -61,7 +62,10 @@ async fn switch_under_load(deployment: &Deployment, upstream: &Upstream, has_sto
     let old = deployment.plan().text();
     let new = changed(&old);
     let homes = [Home::new(), Home::new(), Home::new()];
+    // Only the elected gateway switches. That is the one whose first session is the oldest.
     let sweeper = homes[0].start_with(&old).await;
+    let is_candidate = |event: &Value| event["message"] == "session opened" && event["slot"] == 0;
+    sweeper.logged_where("its session in the election", is_candidate).await;
     let second = homes[1].start_with(&old).await;
     let paused = homes[2].start_with(&old).await;
     let mut peer = KazooClient::of(&deployment.ensemble);
