@@ -1,7 +1,9 @@
 //! Runs the real binary as a child process, and reads its log.
 
 use std::{
+    convert::Infallible,
     io::{BufRead, BufReader, Write},
+    mem,
     net::{SocketAddr, TcpListener},
     os::fd::OwnedFd,
     path::{Path, PathBuf},
@@ -54,6 +56,14 @@ pub async fn run(arguments: &[&str]) -> Output {
 
 /// Like [`run`], with environment variables and standard input.
 pub async fn run_with(arguments: &[&str], environment: &[(&str, &str)], input: &str) -> Output {
+    soon("the end of a command", run_without_limit(arguments, environment, input)).await
+}
+
+async fn run_without_limit(
+    arguments: &[&str],
+    environment: &[(&str, &str)],
+    input: &str,
+) -> Output {
     let mut command = Command::new(binary());
     command.args(arguments).envs(environment.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -64,7 +74,7 @@ pub async fn run_with(arguments: &[&str], environment: &[(&str, &str)], input: &
         child.stdin.take().unwrap().write_all(input.as_bytes()).ok();
         child.wait_with_output()
     });
-    soon("the end of a command", ended).await.unwrap().unwrap()
+    ended.await.unwrap().unwrap()
 }
 
 // === impl Home ===
@@ -266,11 +276,27 @@ impl Gateway {
         let admin = format!("http://{}", self.admin);
         let words: Vec<_> =
             ["keys"].into_iter().chain(words.split(' ')).chain(["--admin", &admin]).collect();
-        let done = run_with(&words, &[], "").await;
+        let done = tokio::select! {
+            done = run_without_limit(&words, &[], "") => done,
+            never = self.fail_when_decisions_stop() => match never {},
+        };
         (
             done.status.code().unwrap(),
             String::from_utf8([done.stdout, done.stderr].concat()).unwrap(),
         )
+    }
+
+    /// Ends a test whose command hangs. One that decides about thousands of keys can be slow instead.
+    async fn fail_when_decisions_stop(&self) -> Infallible {
+        let mut read = self.log.lines.lock().unwrap().len();
+        let mut has_decided = || {
+            let lines = self.log.lines.lock().unwrap();
+            let new_lines = &lines[mem::replace(&mut read, lines.len())..];
+            new_lines.iter().any(|line| line.contains("operator acted"))
+        };
+        loop {
+            eventually("the end of a command, or its next decision", async || has_decided()).await;
+        }
     }
 
     /// The admin API's view of a key of [`post`](super::post), or its error.
@@ -465,7 +491,7 @@ impl Log {
     /// The events in the lines after the first `read`, which it advances to the end.
     fn events_after(&self, read: &mut usize) -> Vec<Value> {
         let lines = self.lines.lock().unwrap();
-        let lines = &lines[std::mem::replace(read, lines.len())..];
+        let lines = &lines[mem::replace(read, lines.len())..];
         lines.iter().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 }
