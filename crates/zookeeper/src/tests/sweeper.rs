@@ -1,6 +1,6 @@
 //! The sweeper keeps up with many keys, on servers in memory.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use metrics_exporter_prometheus::PrometheusBuilder;
@@ -45,9 +45,13 @@ fn numbered(number: u32, retention: Duration) -> Begin {
 }
 
 async fn pay(ledger: &Arc<ZooKeeper>, keys: u32, retention: Duration) {
+    pay_these(ledger, 0..keys, retention).await;
+}
+
+async fn pay_these(ledger: &Arc<ZooKeeper>, numbers: Range<u32>, retention: Duration) {
     let any = Arc::clone(ledger) as Arc<dyn Ledger>;
     let mut payments = tokio::task::JoinSet::new();
-    for number in 0..keys {
+    for number in numbers {
         let any = Arc::clone(&any);
         payments.spawn(async move {
             executing(&any, numbered(number, retention))
@@ -193,7 +197,10 @@ async fn the_search_for_unknown_keys_and_the_mover_need_few_round_trips() {
 async fn odd_keys_do_not_hold_up_the_others(ledger: &Arc<ZooKeeper>) {
     let session = ledger.core.sessions.any().unwrap();
     resign(ledger).await;
-    pay(ledger, KEYS, COMPLETED).await;
+    // With real servers on a busy machine, a heartbeat behind all payments would come too late for the lease.
+    for first in (0..KEYS).step_by(100) {
+        pay_these(ledger, first..KEYS.min(first + 100), COMPLETED).await;
+    }
     let paths = |number| ledger.core.layout.key(&numbered(number, COMPLETED).key);
     let _lock = Lock::enqueue(&session, &paths(0), AttemptId::random(), b"").await.unwrap();
     session.client.create(&paths(1).child("note"), b"", CreateMode::Persistent).await.unwrap();
