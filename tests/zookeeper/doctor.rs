@@ -3,13 +3,14 @@
 use std::{
     net::SocketAddr,
     process::{Output, Stdio},
+    time::Duration,
 };
 
 use oncegate_testing::{Home, Refusing, Upstream, eventually, post, run, soon};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use crate::support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link, Which, word};
+use crate::support::{Deployment, Ensemble, Fate, KazooClient, Kind, Link, SlowLink, Which, word};
 
 /// A report: its exit code and its lines.
 pub(crate) struct Report {
@@ -43,6 +44,25 @@ impl Report {
         let all = line.starts_with(grade) && words.iter().all(|word| line.contains(word));
         assert!(all, "{grade} {words:?}: {}", self.text);
     }
+}
+
+#[tokio::test]
+async fn a_replaced_secret_is_found_in_a_small_ledger_on_distant_servers() {
+    const SECRET: &str = "answer_secrets: ['b2xkIHNlY3JldCBvZiB0aGlydHktdHdvIGJ5dGVzISE=']";
+    let upstream = Upstream::start();
+    let deployment = Deployment::to(upstream.address).await.top(SECRET);
+    let gateway = deployment.gateway().await;
+    let last_shards = format!("{}/f", deployment.root);
+    let mut keys = (0..1000).map(|number| format!("k{number}"));
+    let key = keys.find(|key| deployment.path(key).starts_with(&last_shards)).unwrap();
+    assert_eq!(gateway.ask(&post(&key)).await.status, 201);
+    let link = SlowLink::to(&deployment.ensemble).await;
+    link.delay(Duration::from_millis(15));
+
+    let report =
+        examine(&deployment.plan().at(link.servers()).text().replace("b2xk", "bmV3")).await;
+
+    report.says("answer_secrets", "FAIL", &["lacks the secret of 1 of 1"]);
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use oncegate_ledger::{
 use tokio::time::{Instant, timeout};
 
 use super::{Client, Examination, Layout, heap::Heaps};
+use crate::heap::keys_per_shard;
 
 /// What a key takes besides its value, in the record store.
 const STORE_OVERHEAD: u32 = 250;
@@ -48,15 +49,21 @@ impl Examination<'_> {
     /// Also returns the share of all keys that it has read, and notes their secrets.
     #[expect(clippy::cast_precision_loss, reason = "the numbers are small")]
     async fn first_keys(&mut self, client: &Client) -> Option<(Sample, f64)> {
+        // Listing each empty shard would use up the time before the keys of a small ledger are reached.
+        let counts = keys_per_shard(client, &self.layout).await.ok()?;
         let (mut sample, until) =
             (Sample::new(self.settings.clock.wall()), Instant::now() + READ_TIME);
         let (mut read, mut shards) = (0, 0.0);
         // A forecast needs many keys, but a single one can show that a secret is missing.
         let needs_many = !self.settings.key_rules.sealing.has_secrets();
-        for shard in 0..Layout::SHARDS {
+        for (shard, count) in counts.into_iter().enumerate() {
             let is_over = |read| read == Sample::KEYS || Instant::now() >= until;
             if is_over(read) || (needs_many && read == 0 && shard == MAX_EMPTY_SHARDS) {
                 break;
+            }
+            if count == 0.0 {
+                shards += 1.0;
+                continue;
             }
             let names = client.children(&self.layout.shard(shard)).await.ok()?.unwrap_or_default();
             let mut keys: Vec<KeyId> = names.iter().filter_map(|name| name.parse().ok()).collect();

@@ -126,6 +126,14 @@ pub(crate) async fn measure(client: &Client, layout: &Layout) -> Result<Size, Re
     Ok(Size::estimate(&sample, totals, counts.hints).unwrap_or(Size::EMPTY))
 }
 
+/// Counts the keys of each shard, in a few round trips.
+pub(crate) async fn keys_per_shard(
+    client: &Client,
+    layout: &Layout,
+) -> Result<Vec<f64>, RequestError> {
+    Ok(Reader { client, layout }.counts(Layout::SHARDS).await?.keys_per_shard)
+}
+
 // === impl Size ===
 
 impl Size {
