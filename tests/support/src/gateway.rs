@@ -290,9 +290,8 @@ impl Gateway {
     async fn fail_when_decisions_stop(&self) -> Infallible {
         let mut read = self.log.lines.lock().unwrap().len();
         let mut has_decided = || {
-            let lines = self.log.lines.lock().unwrap();
-            let new_lines = &lines[mem::replace(&mut read, lines.len())..];
-            new_lines.iter().any(|line| line.contains("operator acted"))
+            let events = self.log.events_after(&mut read);
+            events.iter().any(|event| event["message"] == "operator acted")
         };
         loop {
             eventually("the end of a command, or its next decision", async || has_decided()).await;
